@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/grpcweb"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/headers"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/idempotency"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/ip"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/llm"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/mirror"
@@ -39,6 +40,7 @@ func init() {
 		directives.Spec(),
 		grpcweb.Spec(),
 		headers.Spec(),
+		idempotency.Spec(),
 		ip.Spec(),
 		llm.Spec(),
 		mirror.Spec(),

@@ -124,6 +124,7 @@ var importers = map[string][]string{
 		"caddymodule/internal/node",
 		"handlers/internal/auth",
 		"handlers/internal/chain",
+		"handlers/internal/idempotency",
 		"handlers/internal/llm",
 		"handlers/internal/request",
 		"handlers/internal/rollout",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/web/effects"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
@@ -88,7 +89,7 @@ type heldResponse struct {
 // decideByResponse discards the upstream's response if its status is a failure and another attempt follows. Otherwise
 // it passes the response to a.Observe.
 func (h *heldResponse) decideByResponse(res *http.Response, a Attempt, retryOn []int) {
-	if !a.Last && a.failsWith(res.StatusCode, retryOn) {
+	if !a.Last && a.failsWith(res.StatusCode, retryOn) && h.mayResend() {
 		_ = res.Body.Close() // the next attempt must not wait for it
 		res.Body = http.NoBody
 		res.ContentLength = 0
@@ -108,9 +109,13 @@ func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
 		failed := request.StateOf(h.request).LastFault != h.earlierFault // this attempt has recorded a new fault
 		h.decided = true
-		h.DropResponse = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
+		h.DropResponse = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil &&
+			h.mayResend()
 	}
 }
+
+// mayResend is false for a request that has to be executed at most once, and may have been.
+func (h *heldResponse) mayResend() bool { return !effects.Of(h.request.Context()).MayBeExecuted() }
 
 // Proxied reports whether an upstream has been tried for a request.
 func Proxied(r *http.Request) bool { return request.StateOf(r).Upstream() != "" }

@@ -197,7 +197,8 @@ func (s Spec) traitsFor(data json.RawMessage) policyinfo.Traits {
 // lateBuiltinNames are the names of the built-in policies that a plugin may replace. Stored steps may mean the plugin,
 // because it could register the name first.
 var lateBuiltinNames = []string{
-	policyinfo.Authenticate, policyinfo.BasicAuth, "concurrency", "grpc-web", "headers", "redirect", "websocket",
+	policyinfo.Authenticate, policyinfo.BasicAuth, "concurrency", "grpc-web", "headers", "idempotency", "redirect",
+	"websocket",
 }
 
 // yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, in whichever order the two

@@ -146,6 +146,7 @@ var neverGuards = []string{
 	"cors",
 	"grpc-web",
 	"headers",
+	"idempotency",
 	"llm",
 	"mirror",
 	"rate-limit",

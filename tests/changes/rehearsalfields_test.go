@@ -23,6 +23,8 @@ var harmlessFields = map[string]string{
 	"authenticate.close_on_expiry": "it ends only open streams, and a rehearsal has none",
 
 	"rate-limit.skip_gateway_errors": "it changes only what is counted after a failure, and a rehearsal has none",
+
+	"idempotency.ttl": "it changes only how long a key is stored, and a rehearsal stores none",
 }
 
 // fieldEdit sets a field to a value. base has the other fields, and may have an earlier value at its end.
@@ -185,6 +187,8 @@ var fieldEdits = map[string]fieldEdit{
 	},
 	"llm.allow_stored": {"", "true", "GET /r/v1/responses/a", fixture.SeenByClient},
 	"llm.max_body":     {"", "8B", withJSON, fixture.SeenByClient},
+
+	"idempotency.required": {"", "true", withJSON, fixture.SeenByClient},
 
 	"mirror.to":          {"to: '$UP'", "'$ISSUER'", "", fixture.SeenUpstream},
 	"mirror.service":     {"service: up", "twin", "", fixture.SeenUpstream},

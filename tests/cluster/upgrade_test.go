@@ -43,6 +43,7 @@ var leveledFeatures = []feature{
 		`"audience":["any"]`,
 	},
 	{22, "/api/v1/namespace/gone", `{"use": [{"caddy": "respond 410", "guard": "never"}]}`, `"guard":"never"`},
+	{22, "/api/v1/namespace/once", `{"use": [{"idempotency": {}}]}`, `"idempotency"`},
 }
 
 // previousRelease returns the Caddy that DGATE_OLD_CADDY names.

@@ -78,6 +78,7 @@ var surroundings = map[string]surrounding{
 	"limit":     {steps: []object{{"rate-limit": object{"limit": 4, "window": "month"}}}},
 	"password":  {steps: []object{{"basic-auth": object{"secret": "passwords"}}}},
 	"grpc-web":  {steps: []object{{"grpc-web": object{}}}},
+	"once":      {steps: []object{{"idempotency": object{}}}},
 	"messages":  {steps: []object{{"websocket": object{"allow_http": true}}}},
 	"in-flight": {steps: []object{{"concurrency": object{"limit": 100}}}},
 	"cache":     {steps: []object{useCache}},

@@ -245,7 +245,8 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"concurrency": func(generator, *rapid.T) step {
 		return step{options: object{"limit": 1000}, undecided: skipStep}
 	},
-	"grpc-web": func(generator, *rapid.T) step { return step{options: object{}} },
+	"grpc-web":    func(generator, *rapid.T) step { return step{options: object{}} },
+	"idempotency": func(generator, *rapid.T) step { return step{options: object{}} },
 	"websocket": func(generator, *rapid.T) step {
 		return step{options: object{"allow_http": true}, undecided: runStep}
 	},

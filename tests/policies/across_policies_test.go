@@ -56,6 +56,10 @@ var crossedPolicies = map[string]crossed{
 		use: `[{"grpc-web": {}}]`, other: `[{"grpc-web": {}, "when": "method('POST')"}]`, changed: "200",
 		logged: `"upstream":"[^"]+"}`, metric: `dgate_requests_total{code="200",namespace="default",`,
 	},
+	"idempotency": {
+		use: `[{"idempotency": {}}]`, other: `[{"idempotency": {"ttl": "1h"}}]`, changed: "200",
+		logged: `"upstream":"[^"]+"}`, metric: `dgate_requests_total{code="200",namespace="default",`,
+	},
 	"ip": {
 		use: `[{"ip": {"deny": "192.0.2.1"}}]`, site: `dgate_ip { deny 192.0.2.1 }`,
 		pass:   map[string]string{"X-Forwarded-For": "192.0.2.2"},

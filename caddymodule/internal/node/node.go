@@ -31,6 +31,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/store/backup"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/outcomes"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
@@ -157,6 +158,9 @@ func (n *Node) initDataAccess() {
 	n.Fetch.TrustsProxy = trustsProxy
 
 	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
+
+	idempotencyKeys := &outcomes.Store{Log: n.measuredStore(), Keys: n.Keys, MaxSize: outcomes.MaxSize}
+	n.PolicyValues.Store(outcomes.ValueKey{}, idempotencyKeys)
 }
 
 // initGateway sets n.Gateway, and shares its traffic recorder and event log with scripts and policies. It must run

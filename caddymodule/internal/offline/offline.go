@@ -31,6 +31,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/store/outcomes"
 )
 
 // Options configures a gateway's environment.
@@ -111,6 +112,8 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 	secrets, consumers := g.node.Data, g.node.Data
 	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, secrets, consumers)
 	g.policies.Limiter = g.node.Limiter
+	idempotencyKeys, _ := g.node.PolicyValues.Load(outcomes.ValueKey{})
+	g.policies.Values.Store(outcomes.ValueKey{}, idempotencyKeys)
 	g.policies.Directives = opts.Directives
 	g.policies.Isolated = opts.Isolated
 	if g.proxy, err = handlers.NewProxy(caddyCtx, g.node.Fetch); err != nil {

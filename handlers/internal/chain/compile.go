@@ -23,7 +23,8 @@ type compiled struct {
 	uncacheable bool // whether its responses may depend on more than the method and the URL
 	compileErr  error
 
-	errorWriters []step // those with a [policy.ErrorWriter]
+	errorWriters []step              // those with a [policy.ErrorWriter]
+	lateHandler  request.LateHandler // that of the first step which has one, or nil
 
 	// identityHeaders are set by steps from verified credentials. dualUseHeaders are too, but also carry the
 	// credentials themselves, so they can be removed only after the last step.
@@ -61,6 +62,9 @@ type step struct {
 	isLogin       bool              // it may identify the user
 	precedesLogin bool              // it or a later step may do that
 	userLimit     request.UserLimit // the handler, if it is a limit that waits for a login; see waiting.go
+
+	precedesGuard bool                // it or a later step checks the client
+	late          request.LateHandler // the handler, if it waits for the last guard; see afterguards.go
 
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows
@@ -106,6 +110,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c.collectHeaders()
 	c.findLastLoginSteps(chain)
 	c.findWaitingLimits(chain)
+	c.findLateSteps()
 	c.planAdmission(chain)
 	c.markStepsBeforeCaches(chain)
 

@@ -118,6 +118,7 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 	if (run.dualUseHeaders != nil || run.reservedHeaders != nil) && run.clientHeaders == nil {
 		run.clientHeaders = r.Header.Clone()
 	}
+	run.saveHeaderForLateStep(state, r)
 	if !run.reportsUsage {
 		return
 	}
@@ -226,6 +227,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if l.escapesBudget(i, state) {
 			return l.countTokens(i, w, r)
 		}
+		if l.isLateStepDue(i, r, state) {
+			return l.runLateStep(i, w, r, state)
+		}
 
 		l.withholdLoginsAt(i, r)
 		st := &l.steps[i]
@@ -276,6 +280,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 	if l.escapesBudget(len(l.steps), state) {
 		return l.countTokens(len(l.steps), w, r)
+	}
+	if l.isLateStepDue(len(l.steps), r, state) {
+		return l.runLateStep(len(l.steps), w, r, state)
 	}
 
 	l.withholdLoginsAt(len(l.steps), r)
@@ -331,11 +338,15 @@ func (l *link) runModule(st *step, w http.ResponseWriter, r *http.Request, state
 // serve runs a policy. If the policy may respond without the proxy, serve keeps the response headers that hooks have
 // set.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
+	if st.late != nil {
+		return st.postpone(w, r, next)
+	}
 	if !st.traits.Caches && !st.traits.MayReachUpstream {
 		return st.serveOrWait(w, r, next)
 	}
 	if st.traits.MayReachUpstream {
 		defer state.KeepBodyIdleOff(r)()
+		next = recordEffect(r, next)
 	}
 	return script.KeepHookHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {
 		return st.handler.ServeHTTP(w, r, next)

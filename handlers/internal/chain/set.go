@@ -11,6 +11,7 @@
 //   - select.go: which steps apply, by their `when`
 //   - recheck.go: evaluating a condition again, after the steps that have waited for a login
 //   - waiting.go: counting a user's quota after the login, wherever it is listed
+//   - afterguards.go: running the policy idempotency after the last guard
 //   - refusal.go: the later limits in the headers of a 429
 //   - uncounted.go: counting the tokens of a request that has a budget, but has skipped all llm steps
 //   - gate.go: withholding responses that come before a guard

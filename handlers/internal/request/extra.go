@@ -25,6 +25,11 @@ type Extra struct {
 	AllModelsPriced func(*http.Request) bool
 	// Billed lists the request quotas to whose totals an attempt has added.
 	Billed *Counted
+	// IsUnbilled is set for a request that quotas must not count, such as a repetition.
+	IsUnbilled bool
+
+	// LateStep waits for the last guard. It may be nil.
+	LateStep *LateStep
 
 	// WebSocket is set when a connection of the policy websocket has ended.
 	WebSocket *tail.WebSocket
@@ -34,7 +39,7 @@ type Extra struct {
 	// BeforeModule returns the request with which a module runs. It may be nil.
 	BeforeModule func(*http.Request) *http.Request
 
-	// The following fields are set if a step reports usage.
+	// The following fields are set if a step reports usage, and ClientHeader also for a [LateHandler].
 	ClientHeader http.Header // the client's header, before the first step
 	ClientQuery  string
 	Credentials  Credentials

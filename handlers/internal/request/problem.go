@@ -74,9 +74,14 @@ func prepareProblem(h http.Header, status int) string {
 // WriteProblem responds with the problem details (RFC 9457) of an error status. A gRPC client gets a response with only
 // trailers, whose HTTP status must be 200.
 func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
+	WriteProblemWith(w, r, status, "")
+}
+
+// WriteProblemWith is [WriteProblem] with a message in place of the generic one, unless it is "".
+func WriteProblemWith(w http.ResponseWriter, r *http.Request, status int, publicMessage string) {
 	h := w.Header()
 	problem := problems[status]
-	message := prepareProblem(h, status)
+	message := cmp.Or(publicMessage, prepareProblem(h, status))
 
 	if protocol := grpcProtocol(r); protocol != "" {
 		h.Set("Content-Type", protocol)

@@ -4,6 +4,7 @@
 // What is recorded:
 //   - state.go: the [State], with its placeholders and access log fields. extra.go: tokens and cost in that log
 //   - chain.go: the running step. waiting.go: the limits that wait for a login. reporter.go: the events of policies
+//   - afterguards.go: the step that waits for the last guard
 //   - outcome.go: who is to blame for a finished request. event.go: its description for tail, without secrets
 //   - websocket.go: what logs and canaries learn of a WebSocket's messages
 //   - budgets.go: reserving and charging token and cost budgets. account.go: the account that is charged

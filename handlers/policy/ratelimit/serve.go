@@ -67,11 +67,15 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	return err
 }
 
-// skipsFailure reports whether a request has failed in a way that the limit does not count. err is its result.
+// skipsFailure reports whether a request has failed in a way that the limit does not count, or is a repetition. err is
+// its result.
 func (l *RateLimit) skipsFailure(state *request.State, w http.ResponseWriter, err error) bool {
+	extra := state.PeekExtra()
 	switch {
 	case l.calendar == nil: // a sliding window slows down the retries during an outage
 		return false
+	case extra != nil && extra.IsUnbilled:
+		return true
 	case l.SkipGatewayErrors == nil:
 		return state.LostToOutage(w, err)
 	case *l.SkipGatewayErrors:

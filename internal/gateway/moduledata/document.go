@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/internal/web/effects"
 )
 
 func documentKey(k hoststate.Key) resource.Key {
@@ -141,8 +142,12 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		return d.simulateChanges(ctx, run, storeChanges)
 	}
 
+	write := effects.Of(ctx).Begin()
 	results, err := w.Apply(ctx, storeChanges...)
 	if err != nil {
+		if resource.CodeOf(err) != resource.OutcomeUnknown && ctx.Err() == nil {
+			write.HadNoEffect()
+		}
 		return nil, err
 	}
 

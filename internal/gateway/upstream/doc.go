@@ -36,6 +36,7 @@
 //   - stall.go: which responses are streams, and read_timeout for the bodies of others
 //   - grpcdeadline.go: turning the reset at a gRPC call's deadline into a status
 //   - witness.go: telling a canary the status of each attempt
+//   - effects.go: whether an attempt may have been executed, for the policy idempotency
 //   - location.go: rewriting redirects for forwardPrefix, and those to the upstream's private address
 //   - attempt_span.go: the span of an attempt in a trace
 //   - tunnel.go: WebSockets and other upgraded connections. tunnel_copy*.go: their buffers

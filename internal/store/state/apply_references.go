@@ -203,7 +203,7 @@ func addToIndexes(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 // indexEntry is a key and its value in an index bucket.
 type indexEntry struct{ key, value []byte }
 
-// addAllToIndexes adds the new value of each effect to the reference, claim and expiry indexes.
+// addAllToIndexes adds the new value of each effect to the reference, claim, expiry and account indexes.
 func addAllToIndexes(tx *bolt.Tx, effects []*effect) error {
 	var refs, claims []indexEntry
 	for _, e := range effects {
@@ -214,6 +214,9 @@ func addAllToIndexes(tx *bolt.Tx, effects []*effect) error {
 			claims = append(claims, indexEntry{key: claimKey(e.key, c.Token), value: []byte(e.key.Name)})
 		}
 		if err := addToExpiryIndex(tx, e.key, e.new); err != nil {
+			return err
+		}
+		if err := chargeAccounts(tx, e.key, e.new, 1); err != nil {
 			return err
 		}
 	}
@@ -236,7 +239,7 @@ func putSorted(bucket *bolt.Bucket, entries []indexEntry) error {
 	return nil
 }
 
-// removeFromIndexes removes a resource from the reference, claim and expiry indexes.
+// removeFromIndexes removes a resource from the reference, claim, expiry and account indexes.
 func removeFromIndexes(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	refs := tx.Bucket(bucketRefs)
 	claims := tx.Bucket(bucketClaims)
@@ -250,6 +253,9 @@ func removeFromIndexes(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 		if err := claims.Delete(claimKey(key, c.Token)); err != nil {
 			return err
 		}
+	}
+	if err := chargeAccounts(tx, key, s, -1); err != nil {
+		return err
 	}
 	return removeFromExpiryIndex(tx, key, s)
 }

@@ -251,7 +251,14 @@ func (op Op) toChange() (change, error) {
 	case op.Delete:
 		return change{typ: deleteResource, key: op.Key, cond: op.If}, nil
 	case IsInternalKind(op.Key.Kind): // such as locks and members, whose data is not a user's resource
-		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needsToRefs(op.Needs)}, nil
+		return change{
+			typ:     putResource,
+			key:     op.Key,
+			data:    op.Data,
+			cond:    op.If,
+			refs:    needsToRefs(op.Needs),
+			expires: expiryOf(op.Expires),
+		}, nil
 	}
 
 	obj, err := op.validatedObject()

@@ -23,6 +23,9 @@ const (
 	// RevocationLevel is the feature level that [Revocation] records need.
 	RevocationLevel = 22
 
+	// RequestOutcomeLevel is the feature level that [RequestOutcome] records need.
+	RequestOutcomeLevel = 22
+
 	// BaselineLevel is the feature level from which documents get a [resource.Baseline]. The previous release reads
 	// such a document correctly, but would drop the baseline when it writes one.
 	BaselineLevel = 22
@@ -57,6 +60,8 @@ func levelOfData(key resource.Key, data []byte) int {
 		return levelOfCandidate(data)
 	case Revocation:
 		return RevocationLevel
+	case RequestOutcome:
+		return RequestOutcomeLevel
 	}
 	if k, ok := resource.KindByName(key.Kind); ok {
 		return k.LevelOf(data)

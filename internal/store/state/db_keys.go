@@ -18,10 +18,11 @@ import (
 //	chunks     sha256 -> chunk
 //	chunkorder index -> sha256
 //	expiries   when, kind 0 namespace 0 name -> nothing
+//	accounts   kind 0 account -> bytes
 //	history    version -> transaction
 //	contents   sha256 -> previous content of a resource
 //
-// refs, claims and expiries are derived and not part of snapshots.
+// refs, claims, expiries and accounts are derived and not part of snapshots.
 var (
 	bucketMeta       = []byte("meta")
 	bucketResources  = []byte("resources")
@@ -32,6 +33,7 @@ var (
 	bucketChunks     = []byte("chunks")
 	bucketChunkOrder = []byte("chunkorder")
 	bucketExpiries   = []byte("expiries") // created when the first resource with an expiry is stored
+	bucketAccounts   = []byte("accounts") // created when the first account is charged
 	bucketHistory    = []byte("history")  // created when the first transaction is recorded
 	bucketContents   = []byte("contents")
 

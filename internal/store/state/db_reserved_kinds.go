@@ -35,16 +35,18 @@ const (
 	Instances = "instances"
 	// Revocation records what a user has revoked by hand in one resource. Package revocation manages it.
 	Revocation = "revocation"
+	// RequestOutcome is what has come of a request with an idempotency key. Package outcomes manages it.
+	RequestOutcome = "request-outcome"
 )
 
 var (
 	internalKinds = []string{
 		DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema, Instances,
-		Revocation,
+		Revocation, RequestOutcome,
 	}
 	// clusterSpecificKinds are omitted from backups and survive a restore, except that a restore deletes all [Part] and
 	// [PendingSchema] resources.
-	clusterSpecificKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}
+	clusterSpecificKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema, RequestOutcome}
 )
 
 // IsInternalKind reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package

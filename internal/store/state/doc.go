@@ -52,7 +52,7 @@
 //   - apply_fingerprints.go: refusing a write whose dependency has changed since it was validated
 //   - apply_pending_schema.go: changing the schema of a collection that has documents
 //   - apply_dedupe.go: applying a retried command only once
-//   - apply_expiry.go: expiring documents
+//   - apply_expiry.go: expiring documents; apply_accounts.go: the storage that idempotency keys take
 //
 // Reading, and the history:
 //

@@ -32,6 +32,7 @@ const policies = new Map([
   ["cors", "policies.md#cors"],
   ["grpc-web", "applications.md#call-grpc-from-a-browser"],
   ["headers", "reference/steps.md#headers"],
+  ["idempotency", "policies.md#idempotency"],
   ["ip", "policies.md#ip"],
   ["jwt", "authentication.md#jwt"],
   ["key-auth", "keys.md#the-key-auth-policy"],

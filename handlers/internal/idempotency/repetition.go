@@ -1,0 +1,64 @@
+package idempotency
+
+import (
+	"bytes"
+	"maps"
+	"net/http"
+	"strconv"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/store/outcomes"
+)
+
+// These are what the client reads.
+const (
+	otherRequestMessage = "The Idempotency-Key has been used with another method, URL, body or credential."
+	runningMessage      = "The first request with this Idempotency-Key is still running. Try again."
+	unknownMessage      = "The result of the first request with this Idempotency-Key is unknown. " +
+		"It may have been executed, so it is not sent again."
+	tooLargeMessage = "The first request with this Idempotency-Key got this status. " +
+		"Its response was too large to be stored."
+)
+
+// serveRepetition responds to a request whose key the request with the outcome first has claimed.
+func serveRepetition(w http.ResponseWriter, r *http.Request, fingerprint []byte, first *outcomes.Outcome) error {
+	switch {
+	case first.Fingerprint != nil && !bytes.Equal(first.Fingerprint, fingerprint):
+		return reject(w, r, http.StatusUnprocessableEntity, otherRequestMessage)
+	case first.IsRunning():
+		w.Header().Set("Retry-After", "1")
+		return reject(w, r, http.StatusConflict, runningMessage)
+	case first.Response == nil:
+		return reject(w, r, http.StatusBadGateway, unknownMessage)
+	}
+
+	if first.Response.IsTooLarge {
+		w.Header().Set(replayedHeader, "true")
+		request.WriteProblemWith(w, r, first.Response.Status, tooLargeMessage)
+	} else {
+		replay(w, first.Response)
+	}
+	return nil
+}
+
+// replay sends a stored response. Its writes fail only if the client has left.
+func replay(w http.ResponseWriter, stored *outcomes.Response) {
+	header := w.Header()
+	maps.Copy(header, stored.Header)
+	header.Set(replayedHeader, "true")
+	if len(stored.Trailer) == 0 && len(stored.Body) > 0 {
+		header.Set("Content-Length", strconv.Itoa(len(stored.Body)))
+	}
+
+	w.WriteHeader(stored.Status)
+	if len(stored.Body) > 0 {
+		_, _ = w.Write(stored.Body)
+	}
+
+	if len(stored.Trailer) > 0 {
+		_ = http.NewResponseController(w).Flush() // or the response would get a length, which excludes trailers
+		for name, values := range stored.Trailer {
+			header[http.TrailerPrefix+name] = values
+		}
+	}
+}
