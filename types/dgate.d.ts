@@ -370,6 +370,13 @@ declare namespace DGate {
 			/** Names of response headers to remove. */
 			response_remove?: string | string[];
 		};
+		/** Executes a POST or PATCH with an `Idempotency-Key` at most once, and sends the stored response to its repetitions, on any node. Keys belong to a user. It runs after the last guard, wherever it is listed before that. */
+		"idempotency": {
+			/** Rejects a POST or PATCH without a key, with 400. Default: false. */
+			required?: boolean;
+			/** How long a key is remembered after its request has ended. Default: 24h. */
+			ttl?: string | number;
+		};
 		/** Filters requests by client IP address. Behind trusted_proxies, that is the rightmost untrusted forwarded one. Rejected clients get 403. HTTP/3 early data gets 425, because its address is not verified yet. */
 		"ip": {
 			/** Allowed IP addresses and CIDR ranges, such as 192.0.2.7 and 10.0.0.0/8. Default: all. */

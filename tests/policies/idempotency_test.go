@@ -31,7 +31,8 @@ type payments struct {
 }
 
 func startPayments(t *testing.T) *payments {
-	p := &payments{Gateway: fixture.Start(t, fixture.Caddyfile), counts: map[string]int{}, release: make(chan struct{})}
+	caddyfile := harness.Replace(fixture.Caddyfile, "storage memory", "storage memory\ndirectives reverse_proxy")
+	p := &payments{Gateway: fixture.Start(t, caddyfile), counts: map[string]int{}, release: make(chan struct{})}
 	for _, url := range []*string{&p.url, &p.otherURL} {
 		server := httptest.NewServer(p)
 		t.Cleanup(func() {
@@ -145,7 +146,7 @@ func TestIdempotencyRepeatsTheResponse(t *testing.T) {
 	p.route("pay", "up", `[{"idempotency": {}}]`)
 	p.route("strict", "up", `[{"idempotency": {"required": true}}]`)
 	p.route("brief", "up", `[{"idempotency": {"ttl": "1s"}}]`)
-	history := p.History(100)
+	history := p.History(1)
 
 	first := p.expect(payment("/pay", "a"), "201 new payment 1")
 	again := p.expect(payment("/pay", `"a"`), "201 replayed payment 1")
@@ -195,7 +196,7 @@ func TestIdempotencyRepeatsTheResponse(t *testing.T) {
 	p.expect(payment("/brief", "brief"), "201 new payment 1")
 	p.Eventually(func() error { return checkPayment(p.Do(payment("/brief", "brief")), "201 new payment 2") })
 
-	if got := p.History(100); len(got) != len(history) {
+	if got := p.History(1); got[0] != history[0] {
 		t.Errorf("the history has grown from %v to %v", history, got)
 	}
 }
@@ -260,7 +261,7 @@ func TestIdempotencyReleasesOnlyWhatWasNotExecuted(t *testing.T) {
 	p.route("worker", "up", `[{"idempotency": {}}, {"module": "calling"}]`)
 	p.Module("local", `let count = 0;
 		export const requestHandler = (ctx) =>
-			new Response("local " + ++count, { status: Number(ctx.request().headers.get("X-Do") ?? 200) });`)
+			new Response("local " + ++count, { status: Number(ctx.request().headers.get("X-Do") || 200) });`)
 	p.route("local", "", `[{"idempotency": {}}, {"module": "local"}]`)
 
 	p.expect(payment("/limited", "", "X-Do", "201"), "201 new")
@@ -281,6 +282,7 @@ func TestIdempotencyReleasesOnlyWhatWasNotExecuted(t *testing.T) {
 		{"worker", "201", "503 new payment 1", "503 replayed payment 1"},
 		{"worker", "429", "429 new payment 1", "503 new payment 2"},
 		{"local", "201", "201 new local", "201 replayed local"},
+		{"local", "308", "308 new local", "200 new local"},
 		{"local", "400", "400 new local", "200 new local"},
 	} {
 		key := c.route + " " + c.action
@@ -304,7 +306,7 @@ func TestIdempotencyKeysBelongToUsers(t *testing.T) {
 	ada, bob := p.Consumer("ada"), p.Consumer("bob")
 
 	// The policy is listed before the guards, which include one of the service.
-	p.SetNamespace(`{"use": [{"idempotency": {}}]}`)
+	p.SetNamespace(`"use": [{"idempotency": {}}]`)
 	p.Service("guarded", fields{"use": json.RawMessage(`[{"key-auth": {}},
 		{"rate-limit": {"limit": 3, "window": "month"}},
 		{"ip": {"deny": "127.0.0.1"}, "when": "header({'X-Deny': '1'})"}]`),
@@ -327,11 +329,15 @@ func TestIdempotencyKeysBelongToUsers(t *testing.T) {
 	p.expect(payment("/pay", "a", "X-Api-Key", ada), "201 replayed payment 1")
 
 	// This guard names no user, and removes the credential.
-	p.Module("guard", `export const requestModifier = (ctx) => { ctx.request().headers.delete("Authorization"); };`)
+	p.Module("guard", `export const requestModifier = (ctx) => {
+		if (ctx.request().headers.has("X-Deny")) return new Response("", { status: 403 });
+		ctx.request().headers.delete("Authorization");
+	};`)
 	p.route("own", "up", `[{"module": "guard", "guard": true}]`)
 	p.expect(payment("/own", "c", "Authorization", "Bearer ada"), "201 new payment 1")
 	p.expect(payment("/own", "c", "Authorization", "Bearer ada"), "201 replayed payment 1")
 	p.expect(payment("/own", "c", "Authorization", "Bearer bob"), "422 new")
+	p.expect(payment("/own", "c", "Authorization", "Bearer ada", "X-Deny", "1"), "403 new")
 }
 
 func TestIdempotencyInCandidates(t *testing.T) {
@@ -346,5 +352,21 @@ func TestIdempotencyInCandidates(t *testing.T) {
 	}})
 	if got := p.expect(payment("/pay", "live"), "201 replayed payment 1"); got.Header.Get("X-Canary") == "" {
 		t.Errorf("got %v, want the canary's header", got.Header)
+	}
+}
+
+// A fallback is another attempt, so it may follow only a refusal.
+func TestIdempotencyBeforeLLM(t *testing.T) {
+	t.Parallel()
+	p := startPayments(t)
+	p.Service("other", nil, p.otherURL)
+	p.route("chat", "up", `[{"idempotency": {}},
+		{"llm": {"models": {"m": [{"service": "up"}, {"service": "other"}]}}}]`)
+
+	for action, attempts := range map[string]int{"500": 1, "crash": 1, "503": 2} {
+		req := payment("/chat/v1/chat/completions", action, "X-Do", action, "Content-Type", "application/json")
+		req.Body = strings.NewReader(`{"model": "m"}`)
+		p.Do(req)
+		p.expectCount(action, attempts)
 	}
 }

@@ -57,8 +57,9 @@ func serveFirst(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 
 // settle ends the claim of a request. isComplete says whether it has ended with a whole response.
 func settle(claim *outcomes.Claim, log *effects.Log, rec *recorder, isComplete bool) {
-	// A module can succeed without calling anything, and must not give the repetition another result.
-	isServedLocally := !log.IsProxied() && isComplete && rec.finalStatus() < http.StatusBadRequest
+	// A module can succeed without calling anything, and must not give the repetition another result. A redirect
+	// is no success: the client follows it with the same key.
+	isServedLocally := !log.IsProxied() && isComplete && rec.finalStatus() < http.StatusMultipleChoices
 
 	switch {
 	case !log.MayBeExecuted() && !isServedLocally:

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// maxResponse is the size of the largest body that is stored.
+// maxResponse is the size of the largest response that is stored, with its header and trailers.
 const maxResponse = 256 << 10
 
 // recorder copies a response on its way to the client, and goes on if the client leaves.
@@ -78,7 +78,8 @@ func (w *recorder) recordHeader(status int) {
 
 	w.header = request.EndToEndHeader(w.Header())
 	maps.DeleteFunc(w.header, func(name string, values []string) bool {
-		return !isStored(name) || slices.Equal(values, w.headerBefore[name])
+		before, wasSet := w.headerBefore[name]
+		return !isStored(name) || (wasSet && slices.Equal(values, before))
 	})
 }
 
@@ -151,13 +152,24 @@ func (w *recorder) finalStatus() int { return cmp.Or(w.status, http.StatusOK) }
 
 // response returns what is to be stored, after the handler has returned.
 func (w *recorder) response() *outcomes.Response {
-	if w.isTooLarge {
-		return &outcomes.Response{Status: w.status, IsTooLarge: true}
-	}
 	if w.status == 0 {
 		w.recordHeader(http.StatusOK)
 	}
-	return &outcomes.Response{Status: w.status, Header: w.header, Body: w.body, Trailer: trailersIn(w.Header())}
+
+	trailer := trailersIn(w.Header())
+	if w.isTooLarge || sizeOf(w.header)+len(w.body)+sizeOf(trailer) > maxResponse {
+		return &outcomes.Response{Status: w.status, IsTooLarge: true}
+	}
+	return &outcomes.Response{Status: w.status, Header: w.header, Body: w.body, Trailer: trailer}
+}
+
+func sizeOf(header http.Header) (size int) {
+	for name, values := range header {
+		for _, value := range values {
+			size += len(name) + len(value)
+		}
+	}
+	return size
 }
 
 // trailersIn returns the trailers that a handler has set, whether or not it has announced them.
