@@ -10,7 +10,8 @@ import (
 
 func TestPluginKeepsItsName(t *testing.T) {
 	names := []string{
-		policyinfo.Authenticate, "basic-auth", "concurrency", "grpc-web", "headers", "idempotency", "redirect", "websocket",
+		policyinfo.Authenticate, "basic-auth", "concurrency", "grpc-web", "headers", "idempotency", "redirect",
+		"websocket",
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) { checkPluginKeepsName(t, name) })

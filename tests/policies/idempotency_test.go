@@ -258,7 +258,7 @@ func TestIdempotencyReleasesOnlyWhatWasNotExecuted(t *testing.T) {
 		const res = await fetch(new Request(request));
 		return new Response(await res.text(), { status: res.status === 201 ? 503 : res.status });
 	} };`)
-	p.route("worker", "up", `[{"idempotency": {}}, {"module": "calling"}]`)
+	p.route("worker", "up", `[{"idempotency": {}}, {"module": "calling", "origin": true}]`)
 	p.Module("local", `let count = 0;
 		export const requestHandler = (ctx) =>
 			new Response("local " + ++count, { status: Number(ctx.request().headers.get("X-Do") || 200) });`)

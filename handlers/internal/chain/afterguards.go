@@ -21,7 +21,8 @@ func (c *compiled) findLateSteps() {
 		guardFollows = guardFollows || st.traits.ChecksClients() || st.traits.MayRefuse
 		st.precedesGuard = guardFollows
 
-		if st.late, _ = st.handler.(request.LateHandler); st.late != nil {
+		st.late, _ = st.handler.(request.LateHandler)
+		if st.late != nil {
 			c.lateHandler = st.late
 		}
 	}

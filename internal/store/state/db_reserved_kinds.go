@@ -46,7 +46,9 @@ var (
 	}
 	// clusterSpecificKinds are omitted from backups and survive a restore, except that a restore deletes all [Part] and
 	// [PendingSchema] resources.
-	clusterSpecificKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema, RequestOutcome}
+	clusterSpecificKinds = []string{
+		Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema, RequestOutcome,
+	}
 )
 
 // IsInternalKind reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package
