@@ -52,7 +52,7 @@ func replay(w http.ResponseWriter, stored *outcomes.Response) {
 
 	w.WriteHeader(stored.Status)
 	if len(stored.Body) > 0 {
-		_, _ = w.Write(stored.Body)
+		_, _ = w.Write(stored.Body) //nolint:gosec // it is the upstream's own response, with its type
 	}
 
 	if len(stored.Trailer) > 0 {

@@ -93,11 +93,17 @@ func (c *Claim) updateUntilDone(outcome *Outcome) {
 	ctx, cancel := context.WithTimeout(context.Background(), retryTimeout)
 	defer cancel()
 
-	for ctx.Err() == nil {
-		if c.update(ctx, outcome) == nil || c.isStoreClosed() {
+	for {
+		err := c.update(ctx, outcome)
+		if err == nil || c.isStoreClosed() {
 			return
 		}
-		time.Sleep(retryPause)
+
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
