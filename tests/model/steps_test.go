@@ -255,7 +255,8 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	},
 	"redirect": func(generator, *rapid.T) step {
 		options := object{"scheme": "https", "host": "moved.test"}
-		return step{options: options, guard: true, run: func(*visit) bool { return false }}
+		// It is no guard: removing a redirect of all clients alike needs no warning.
+		return step{options: options, run: func(*visit) bool { return false }}
 	},
 	"llm": func(generator, *rapid.T) step { // no POST has a model
 		return step{
