@@ -245,7 +245,8 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"concurrency": func(generator, *rapid.T) step {
 		return step{options: object{"limit": 1000}, undecided: skipStep}
 	},
-	"grpc-web": func(generator, *rapid.T) step { return step{options: object{}} },
+	"grpc-web":    func(generator, *rapid.T) step { return step{options: object{}} },
+	"idempotency": func(generator, *rapid.T) step { return step{options: object{}} },
 	"websocket": func(generator, *rapid.T) step {
 		return step{options: object{"allow_http": true}, undecided: runStep}
 	},
@@ -254,7 +255,8 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	},
 	"redirect": func(generator, *rapid.T) step {
 		options := object{"scheme": "https", "host": "moved.test"}
-		return step{options: options, guard: true, run: func(*visit) bool { return false }}
+		// It is no guard: removing a redirect of all clients alike needs no warning.
+		return step{options: options, run: func(*visit) bool { return false }}
 	},
 	"llm": func(generator, *rapid.T) step { // no POST has a model
 		return step{
