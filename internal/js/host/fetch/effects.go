@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/web/effects"
 )
@@ -38,4 +39,22 @@ func wasRefused(resp *http.Response, err error) bool {
 	}
 	failed, ok := errors.AsType[*net.OpError](err)
 	return ok && failed.Op == "dial"
+}
+
+// withoutResend returns a request that [http.Transport] sends only once, if the script's request has to be executed at
+// most once. That transport resends a POST with an idempotency key after a reused connection is lost, although the
+// server may not honor the key. It has no option for that, but looks only for the canonical names.
+func withoutResend(r *http.Request) *http.Request {
+	if effects.Of(r.Context()) == nil {
+		return r
+	}
+
+	r = r.Clone(r.Context())
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		if values, ok := r.Header[name]; ok {
+			delete(r.Header, name)
+			r.Header[strings.ToLower(name)] = values
+		}
+	}
+	return r
 }
