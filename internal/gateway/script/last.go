@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/web/effects"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -171,14 +172,15 @@ func CheckRunsInFront(prog *js.Program) error {
 }
 
 // runWorkerBeforeService runs a Worker whose requests to its own host go to the service. If it throws after
-// ctx.passThroughOnException, the service gets the client's request.
+// ctx.passThroughOnException, the service gets the client's request, unless that might be a second execution which the
+// policy idempotency forbids.
 func (rn *Runner) runWorkerBeforeService() error {
 	// Like requestModifier, the Worker may reject the next client, so a cache must not respond in its place.
 	rn.record.MarkUncacheable()
 	rn.scope.SetOwnHostTransport(rn.destination.Origin(rn.w, rn.req))
 
 	err := rn.runHook(hook.RequestHandler, rn.scope.RequestHandler)
-	if !rn.scope.PreparePassThrough(err) {
+	if effects.Of(rn.req.Context()).MayBeExecuted() || !rn.scope.PreparePassThrough(err) {
 		return err
 	}
 
