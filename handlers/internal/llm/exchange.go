@@ -358,6 +358,8 @@ func (x *exchange) recordObjectOwner(r *http.Request, providerMeter *meter) {
 // responded, and estimated says that the response has not reported its tokens.
 func (x *exchange) isChargeable(r *http.Request, providerMeter *meter, estimated bool) bool {
 	switch {
+	case providerMeter == nil && x.state.EnsureExtra().IsUnbilled: // the policy idempotency has repeated a response
+		return false
 	case providerMeter != nil && providerMeter.countsReader == nil: // the provider's status was not 2xx
 		return false
 	case estimated && x.call.kind == llmapi.UsuallyFree: // it uses no tokens unless it reports some
