@@ -31,6 +31,9 @@ func (t *Trace) CalledService() string {
 // m is the result of [Match.WithService].
 type ServiceSteps interface {
 	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
+	// ServeAfterGuards is called instead if the module might have chosen a service with a login, but has chosen no other
+	// service. It runs the step that has waited for that login, if there is one, and then forward.
+	ServeAfterGuards(w http.ResponseWriter, r *http.Request, forward script.Next) error
 }
 
 // Serve finishes a request that has passed its chain of steps: it runs the final module of the route, if there is one,
@@ -72,7 +75,12 @@ func (g *Gateway) Serve(
 	}
 	// The llm policy may run the module again, for another service, so undo this run's decisions afterwards.
 	defer trace.Script.RestoreDecisions(decisions)
-	return route.FinalModule.ServeAsFinalModule(w, r, m.HookInfo(clientIP, trace), &trace.Record, new(dest))
+
+	var next script.Destination = new(dest)
+	if steps != nil && m.FinalModuleMayChooseLogin(r.Context()) {
+		next = &destinationAfterGuards{dest}
+	}
+	return route.FinalModule.ServeAsFinalModule(w, r, m.HookInfo(clientIP, trace), &trace.Record, next)
 }
 
 // destination is where a request goes after the route's final module: to its service, or to one that a hook chooses.
@@ -133,6 +141,16 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		}
 	}
 	return d.gateway.forward(w, r, d.match.Route, exchange, forwarder)
+}
+
+// destinationAfterGuards is the destination of a final module that may choose a service with a login.
+type destinationAfterGuards struct{ destination }
+
+// Forward implements [script.Destination].
+func (d *destinationAfterGuards) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
+	return d.steps.ServeAfterGuards(w, r, func(w http.ResponseWriter, r *http.Request) error {
+		return d.destination.Forward(w, r, hooks)
+	})
 }
 
 // Detour implements [script.Destination]. It sends the request through the steps of the service that the final module

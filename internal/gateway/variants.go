@@ -175,3 +175,12 @@ func (m *Match) MayChooseLogin(ctx context.Context, from int) bool {
 	}
 	return false
 }
+
+// FinalModuleMayChooseLogin is [Match.MayChooseLogin] for the route's final module, whose fetchUpstream runs only with
+// a service.
+func (m *Match) FinalModuleMayChooseLogin(ctx context.Context) bool {
+	if m.namespace == nil || !m.namespace.identity.hasServiceLogin || m.Route.Service == nil {
+		return false
+	}
+	return m.Route.FinalModule != nil && m.Route.FinalModule.Bundle.HasHook(ctx, hook.FetchUpstream)
+}

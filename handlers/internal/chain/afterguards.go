@@ -38,7 +38,7 @@ func (c *compiled) saveHeaderForLateStep(state *request.State, r *http.Request) 
 	}
 }
 
-// postpone runs next, and leaves the step's handler to [link.runLateStep].
+// postpone runs next, and leaves the step's handler to [serveAfterLateStep].
 func (st *step) postpone(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if !st.late.Concerns(r) {
 		return next.ServeHTTP(w, r)
@@ -59,6 +59,8 @@ func (l *link) isLateStepDue(position int, r *http.Request, state *request.State
 		return false
 	case state.Script.Admission.LacksRequiredGuard(l.route):
 		return false
+	case !state.Script.Decisions().FinalModuleHasRun && l.chain.Match.FinalModuleMayChooseLogin(r.Context()):
+		return false
 	case position == len(l.steps):
 		return !l.hookChoseOtherService(state) // whose guards are still to come
 	}
@@ -68,17 +70,29 @@ func (l *link) isLateStepDue(position int, r *http.Request, state *request.State
 }
 
 // runLateStep runs the step that waits, and then the steps from a position on.
-func (l *link) runLateStep(position int, w http.ResponseWriter, r *http.Request, state *request.State) error {
-	// An llm step before it may send the request this way again, so the step must wait again afterwards.
+func (l *link) runLateStep(position int, w http.ResponseWriter, r *http.Request) error {
+	request.StateOf(r).Chain = &l.chain
+	return serveAfterLateStep(w, r, &link{run: l.run, resumeAt: int16(position), stepIndex: l.stepIndex})
+}
+
+// serveAfterLateStep runs the step that waits, if there is one, and then next.
+func serveAfterLateStep(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	state := request.StateOf(r)
 	extra := state.PeekExtra()
+	if extra == nil || extra.LateStep == nil {
+		return next.ServeHTTP(w, r)
+	}
+
+	// An llm step before it may send the request this way again, so the step must wait again afterwards.
 	late := extra.LateStep
 	extra.LateStep = nil
 	defer func() { extra.LateStep = late }()
 
-	rest := &link{run: l.run, resumeAt: int16(position), stepIndex: l.stepIndex}
+	current := state.Chain
 	resume := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		state.Chain = &l.chain
-		return rest.ServeHTTP(w, r)
+		state.Chain = current
+		state.CurrentPolicy = ""
+		return next.ServeHTTP(w, r)
 	})
 
 	state.EnterStep(late.Chain, late.Index)

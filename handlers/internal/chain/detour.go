@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -56,6 +57,11 @@ func (e *FinalHandler) ServeService(m gateway.Match, w http.ResponseWriter, r *h
 	return request.AsStatusError(e.Chains.resumeChain(m, &link{run: previous}, w, r, e))
 }
 
+// ServeAfterGuards implements [gateway.ServiceSteps].
+func (*FinalHandler) ServeAfterGuards(w http.ResponseWriter, r *http.Request, forward script.Next) error {
+	return request.AsStatusError(serveAfterLateStep(w, r, caddyhttp.HandlerFunc(forward)))
+}
+
 // hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
 func (l *link) hookChoseOtherService(state *request.State) bool {
 	if !l.chain.Source.MayChangeService {
@@ -94,7 +100,7 @@ func (s *Set) resumeChain(
 	state.RouteRevision = m.Revision()
 	if m.Chain() == nil {
 		s.WithholdLogins(&m, r, previous.clientAuthorization)
-		return last.ServeHTTP(w, r)
+		return serveAfterLateStep(w, r, last)
 	}
 
 	m.RecordServiceModuleUse(r.Context()) // a change under test must know that the request uses these modules

@@ -228,7 +228,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			return l.countTokens(i, w, r)
 		}
 		if l.isLateStepDue(i, r, state) {
-			return l.runLateStep(i, w, r, state)
+			return l.runLateStep(i, w, r)
 		}
 
 		l.withholdLoginsAt(i, r)
@@ -282,7 +282,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return l.countTokens(len(l.steps), w, r)
 	}
 	if l.isLateStepDue(len(l.steps), r, state) {
-		return l.runLateStep(len(l.steps), w, r, state)
+		return l.runLateStep(len(l.steps), w, r)
 	}
 
 	l.withholdLoginsAt(len(l.steps), r)
