@@ -76,6 +76,26 @@ test("a rejected event does not hold up the next", async () => {
   expect(received[2].headers.get("Webhook-Id")).toBe(received[0].headers.get("Webhook-Id"));
 });
 
+test("an event that gets no response does not hold up the next for long", async () => {
+  respond = (body) => (body === "1" ? Response.error() : new Response("thanks"));
+  await post("1");
+  clock.advance("1s");
+  await post("2");
+
+  for (let failures = 1; failures < 5; failures++) {
+    expect(await runAfter("1m")).toEqual(["1"]);
+  }
+  expect(await runAfter("1m")).toEqual(["1", "2"]);
+});
+
+test("serves more than 1000 receivers", async () => {
+  for (let i = 0; i < 1000; i++) {
+    await gw.state.addDocument({ collection: "receivers", id: `a${i}`, data: { url: "https://idle.example.com/" } });
+  }
+  await post("1"); // ada sorts after them
+  expect(await runAfter("1s")).toEqual(["1"]);
+});
+
 test("retries do not extend the three days", async () => {
   await post("1");
   respond = () => Response.error();

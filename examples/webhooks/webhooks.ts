@@ -31,10 +31,16 @@ export const requestHandler: DGate.RequestHandler = async (ctx) => {
 };
 
 export const scheduled: DGate.Scheduled = async () => {
-  const receivers = await listDocuments({ collection: "receivers", limit: 1000 });
+  const results: PromiseSettledResult<void>[] = [];
+  let after: string | undefined;
+  do {
+    // A job may have 1000 calls open at once.
+    const receivers = await listDocuments({ collection: "receivers", after, limit: 1000 });
+    // With Promise.all, one receiver's error would cancel the deliveries to the others.
+    results.push(...(await Promise.allSettled(receivers.map(deliver))));
+    after = receivers.at(-1)?.id;
+  } while (after);
 
-  // With Promise.all, one receiver's error would cancel the deliveries to the others.
-  const results = await Promise.allSettled(receivers.map(deliver));
   for (const result of results) {
     if (result.status === "rejected") throw result.reason;
   }
@@ -60,11 +66,11 @@ async function deliver(receiver: Receiver) {
 
     const delay = Math.min(5 * second * 2 ** entry.data.failures, hour);
     const data = { ...entry.data, failures: entry.data.failures + 1, due: Date.now() + delay };
-    if (responded) {
-      // It may reject only this message, so let the others pass.
+    if (responded || data.failures >= 5) {
+      // It may reject or hang on only this message, so let the others pass.
       await changeDocuments([{ ...key, delete: true }, outboxEntry(receiver.id, data, entry.expiresAt)]);
     } else {
-      // It is down. The message stays first, so the others wait too.
+      // It seems to be down. The message stays first, so the others wait too.
       await addDocument({ ...key, data, expiresAt: entry.expiresAt });
     }
   }
