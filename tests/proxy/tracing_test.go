@@ -79,6 +79,51 @@ func TestTracing(t *testing.T) {
 	fixture.InBothForms(t, testTracing)
 }
 
+// Caddy's own span has the query, in which a client may send its credentials.
+func TestTraceHasNoCredentials(t *testing.T) {
+	t.Parallel()
+	const site = `	tracing
+	dgate_jwt /directive {
+		shared_secret 0123456789abcdef0123456789abcdef
+		audience shop
+		key_query ticket
+	}
+	dgate
+}
+`
+	c := harness.New(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}\n", site))
+	c.Setenv("OTEL_TRACES_EXPORTER", "console")
+	c.Setenv("OTEL_BSP_SCHEDULE_DELAY", "10")
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	g := &fixture.Gateway{Caddy: c, T: t}
+	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.Route("keyed", "up", "", fixture.Use(fixture.With("key-auth", fields{"key_query": "key"})))
+
+	for url, want := range map[string]string{
+		"/keyed?page=1&key=planted":        "page=1&key=REDACTED",
+		"/unrouted?page=2&key=planted":     "page=2&key=REDACTED",
+		"/directive?page=3&ticket=planted": "page=3&ticket=REDACTED",
+	} {
+		g.Do(harness.Request{URL: url})
+		g.Eventually(func() error {
+			var got []string
+			for _, s := range loggedSpans(c.Log()) {
+				got = append(got, s.attribute("url.query"))
+			}
+			if !slices.Contains(got, want) {
+				return fmt.Errorf("after %s, the spans have the queries %q, want %q", url, got, want)
+			}
+			return nil
+		})
+	}
+	if log := c.Log(); strings.Contains(log, "planted") {
+		t.Errorf("the log and the spans are\n%s\nwant no credentials", log)
+	}
+}
+
 func testTracing(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)

@@ -15,6 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -246,6 +247,7 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It tries the methods in order. If the policy is optional, a
 // request in which no method finds credentials continues as anonymous.
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	redact.Span(r) // a directive may have no dgate handler before it
 	if a.closed != nil {
 		return a.closed
 	}

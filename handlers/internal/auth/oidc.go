@@ -16,6 +16,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -337,6 +338,7 @@ func (o *OIDC) Cleanup() error { return o.issuerRef.release() }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It serves the callback and logout paths itself. Any other request
 // continues if its session meets the requirements, and starts a login if it has none.
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	redact.Span(r) // a directive may have no dgate handler before it
 	if o.closed != nil {
 		return o.closed
 	}
