@@ -33,6 +33,8 @@ func TestRequestID(t *testing.T) {
 	t.Run("is not generated without need", g.isNotGeneratedWithoutNeed)
 	t.Run("leads to a hook's failure", g.leadsToHookFailure)
 	t.Run("is in the gateway's errors", g.isInOwnErrors)
+	t.Run("is readable from other origins", g.isExposed)
+	t.Run("fills an empty header", g.fillsEmptyHeader)
 	t.Run("is in work that outlives the request", g.isInLaterWork)
 	t.Run("is in WebSocket hooks", g.isInMessageHooks)
 	t.Run("is not cached", g.isNotCached)
@@ -117,6 +119,38 @@ func (g idGateway) isInOwnErrors(t *testing.T) {
 	check()
 	grpc := http.Header{"Content-Type": {"application/grpc"}}
 	g.idOf(t, harness.Request{URL: "/keyed", Method: http.MethodPost, Header: grpc}, http.StatusOK)
+}
+
+func (g idGateway) isExposed(t *testing.T) {
+	const allowed = "https://shop.test"
+	cors := fixture.With("cors", fixture.Fields{"origins": allowed})
+	listing := fixture.With("cors", fixture.Fields{"origins": allowed, "expose_headers": "Link"})
+	closed := fixture.With("caddy", "respond 503")
+	g.Route("cors-down", "down", "", fixture.Use(cors))
+	g.Route("cors-closed", "up", "", fixture.Use(listing, closed))
+
+	expect := func(path, origin, want string) {
+		t.Helper()
+		response := g.Do(harness.Request{URL: path, Header: http.Header{"Origin": {origin}}})
+		if got := strings.Join(response.Header["Access-Control-Expose-Headers"], ","); got != want {
+			t.Errorf("%s from %s exposes %q, want %q", path, origin, got, want)
+		}
+	}
+	expect("/cors-down", allowed, "X-Request-Id")
+	expect("/cors-down", "https://other.test", "")
+	expect("/cors-closed", allowed, "Link,X-Request-Id")
+
+	// This request is rejected before its cors step.
+	g.SetNamespace(`"errors": "json", "use": [{"key-auth": {}}, {"cors": {"origins": "*", "expose_headers": "Link"}}]`)
+	defer g.SetNamespace(`"errors": "json"`)
+	expect("/plain", allowed, "Link,X-Request-Id")
+}
+
+func (g idGateway) fillsEmptyHeader(t *testing.T) {
+	g.Route("echoes", "down", "", fixture.Use(fixture.With("caddy", "header X-Request-ID {header.X-Request-ID}")))
+	if id := g.idOf(t, harness.Request{URL: "/echoes"}, http.StatusBadGateway); id == "" {
+		t.Error("got an empty X-Request-Id, want the request's ID")
+	}
 }
 
 // idStep is the manual's recipe. It reads the ID only when the response begins.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2"
+	"golang.org/x/net/http/httpguts"
 )
 
 // idHeader has the request's ID in the gateway's own error responses.
@@ -20,8 +21,14 @@ func (c caddyUUID) RequestID() string {
 
 // SetIDHeader adds the request's ID to the header of an error response, unless the user has configured another value.
 func (s *State) SetIDHeader(h http.Header) {
-	if h[idHeader] == nil {
-		h[idHeader] = []string{s.Script.ID()}
+	if h.Get(idHeader) == "" { // a step that echoes the client's ID leaves it empty if there is none
+		h.Set(idHeader, s.Script.ID())
+	}
+
+	// A browser would hide it from a page of another origin.
+	const exposed = "Access-Control-Expose-Headers"
+	if h["Access-Control-Allow-Origin"] != nil && !httpguts.HeaderValuesContainsToken(h[exposed], idHeader) {
+		h.Add(exposed, idHeader)
 	}
 }
 
