@@ -2,6 +2,7 @@ package redact
 
 import (
 	"net/http"
+	"slices"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
@@ -10,7 +11,8 @@ import (
 // queryAttribute has the query in the span that Caddy's directive tracing starts for a request.
 const queryAttribute attribute.Key = "url.query"
 
-// Span redacts the query parameters that carry credentials in Caddy's span for r, if that is the current span.
+// Span hides the query in Caddy's span for r, if that is the current span. Any parameter may be a credential, such as
+// one that a hook or the upstream checks.
 func Span(r *http.Request) {
 	if r.URL.RawQuery == "" {
 		return
@@ -18,15 +20,8 @@ func Span(r *http.Request) {
 
 	span := trace.SpanFromContext(r.Context())
 	recorded, ok := span.(interface{ Attributes() []attribute.KeyValue })
-	if !ok {
-		return
-	}
-
-	// Start from the span's query and not the request's, because tracing has redacted some parameters itself.
-	for _, a := range recorded.Attributes() {
-		if a.Key == queryAttribute {
-			span.SetAttributes(queryAttribute.String(cleanQuery(a.Value.AsString())))
-			return
-		}
+	isQuery := func(a attribute.KeyValue) bool { return a.Key == queryAttribute }
+	if ok && slices.ContainsFunc(recorded.Attributes(), isQuery) {
+		span.SetAttributes(queryAttribute.String(redacted))
 	}
 }
