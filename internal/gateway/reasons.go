@@ -1,20 +1,13 @@
 package gateway
 
 import (
-	"errors"
-
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // SafeScheduledReason is [script.SafeReason] for an error of [Gateway.RunScheduled].
-func (g *Gateway) SafeScheduledReason(key resource.Key, err error) string {
-	scriptErr, ok := errors.AsType[*js.Error](err)
-	if !ok {
-		return err.Error()
-	}
-
+func (g *Gateway) SafeScheduledReason(key resource.Key, scriptErr *js.Error) string {
 	var modules []*resource.Module
 	if n, err := g.namespaceOfScheduled(key); err == nil {
 		modules = n.scheduled[key.Name].modules

@@ -137,6 +137,7 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 	run := event.Run{Namespace: module.Namespace, Module: module.Name, Time: time.Now().UTC()}
 	previous := n.storeRunBegan(ctx, module, run.Time)
 
+	secretGeneration, _ := n.Data.SecretGeneration(ctx) // 0 after an error, which differs from every generation
 	began := time.Now()
 	err := n.Gateway.RunScheduled(ctx, module, due)
 	run.Took = time.Since(began)
@@ -144,7 +145,7 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 	// A module that was deleted meanwhile gets no event and no failure, because no later run could report its recovery.
 	if n.Gateway.CheckHasSchedule(module) == nil {
 		if err != nil {
-			run.Error = n.Gateway.SafeScheduledReason(module, err)
+			run.Error = n.jobError(ctx, module, err, secretGeneration)
 		}
 		run = n.Events().RecordRun(run, previous.Began, previous.Failure != nil)
 	}
