@@ -18,7 +18,7 @@ export const addressReplaced = "address-replaced";
 
 /** Records the state of the current view in the address, without opening the view again or adding to the history. */
 export function replaceAddress(hash: string) {
-  history.replaceState(null, "", hash);
+  history.replaceState(history.state, "", hash);
   dispatchEvent(new Event(addressReplaced));
 }
 

@@ -2,6 +2,7 @@ import { data } from "../shared/api.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { fill, h, link } from "../shared/dom.ts";
 import { ago, date } from "../shared/format.ts";
+import { Panel } from "../shared/panel.ts";
 import { Rows } from "../shared/rows.ts";
 import { scope } from "../shared/scope.ts";
 import { head, type View } from "../shared/view.ts";
@@ -58,15 +59,15 @@ export function history(path: string[]): View {
     height: 36,
     row,
     more: () => void loadMore(),
-    open: (transaction) => open(transaction.index),
+    open: (transaction) => void open(transaction.index),
   });
 
-  const closePanel = () => {
-    panel.hidden = true;
-    rows.select(undefined);
+  const side = new Panel(panel, () => rows.select(undefined));
+  const open = async (index: number) => {
+    await changePanel(index, panel, () => side.close(), reload);
+    if (panel.isConnected) side.open(rows.element);
   };
 
-  const open = (index: number) => void changePanel(index, panel, closePanel, reload);
   const reload = () => {
     all = [];
     loading = false;
@@ -77,7 +78,7 @@ export function history(path: string[]): View {
   };
 
   void loadMore();
-  if (index) open(index);
+  if (index) void open(index);
   const unsubscribe = onReconnect(reload);
 
   const element = h(

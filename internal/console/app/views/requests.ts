@@ -3,6 +3,7 @@ import { button, eachFrame, fill, h, href } from "../shared/dom.ts";
 import { caller, ended, Filter, type Period, periodQuery } from "../shared/filter.ts";
 import { clock, took } from "../shared/format.ts";
 import { qualified } from "../shared/metrics.ts";
+import { Panel } from "../shared/panel.ts";
 import { Rows } from "../shared/rows.ts";
 import { statusClass } from "../shared/status.ts";
 import { StoredFailures } from "../shared/stored.ts";
@@ -27,6 +28,7 @@ export class RequestList {
   /** Schedules a redraw for the next frame. */
   readonly draw = eachFrame(() => this.render());
   private readonly panel = h("aside", { class: "panel", hidden: true, "aria-label": "Request" });
+  private readonly side = new Panel(this.panel, () => this.rows.select(undefined));
   private readonly state = h("p", { class: "live-state", role: "status" });
   private readonly search: HTMLInputElement;
   private readonly pause = button("Pause", () => this.setPauseState({ paused: !this.paused }), { class: "pause" });
@@ -76,7 +78,7 @@ export class RequestList {
     );
 
     this.element = h("div", { class: "live-list" }, head, this.rows.element, this.note, this.state, this.panel);
-    this.element.addEventListener("keydown", (event) => event.key === "Escape" && this.closePanel());
+    this.element.addEventListener("keydown", (event) => event.key === "Escape" && this.side.close());
     this.rows.element.addEventListener("pointerenter", (event) =>
       this.setPauseState({ hovered: event.pointerType === "mouse" }),
     );
@@ -153,14 +155,9 @@ export class RequestList {
   private open(seen: Seen) {
     fill(
       this.panel,
-      requestPanel(seen, () => this.closePanel()),
+      requestPanel(seen, () => this.side.close()),
     );
-    this.panel.hidden = false;
-  }
-
-  private closePanel() {
-    this.panel.hidden = true;
-    this.rows.select(undefined);
+    this.side.open(this.rows.element);
   }
 }
 
