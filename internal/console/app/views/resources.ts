@@ -115,11 +115,17 @@ function update(row: HTMLElement, fresh: HTMLElement) {
   });
 }
 
+/** Lets a long path, URL or name continue on the next line after a separator, and not inside a word. */
+function breakable(text: string): Child[] {
+  return text.split(/(?<=\w[/._,])(?=[a-z"])/i).flatMap((part, i) => [i > 0 && h("wbr"), part]);
+}
+
 function grid(columns: Column[], content: (column: Column) => Child, extraClass = ""): HTMLElement {
   const cells = columns.map((column) => {
     const child = content(column);
     const tooltip = typeof child === "string" && child;
-    const cell = h("span", { class: column.numeric && "number", "data-from": column.from, title: tooltip }, child);
+    const cell = h("span", { class: column.numeric && "number", "data-from": column.from, title: tooltip });
+    fill(cell, ...(tooltip ? breakable(tooltip) : [child]));
     cell.classList.toggle("subtitle", column.subtitle === true);
     cell.style.flex = `${column.width} 0 ${column.minWidth ?? 0}px`;
     return cell;
