@@ -88,7 +88,9 @@ export async function blame(
   const limit = from ? maxListed : maxListedWithoutStart;
 
   const newest = finding?.events[0] ? ended(finding.events[0]) : period.to;
-  const ownChanges = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal);
+  const nextChange = log.all.findLast((t) => timeOf(t) > newest);
+  const asOf = nextChange ? ` before ${clock(new Date(newest))}` : "";
+  const ownChanges = await lastChanges(finding, nextChange?.index ?? 0, signal);
   const lastChangedBy = (entry: Entry) => ownChanges.find((t) => keyOf(t) === keyOf(entry))?.of.join(", ");
   const instances = finding && (await instancesOf(finding.suspect, signal));
 
@@ -101,7 +103,7 @@ export async function blame(
     return isEvent(entry) && entry.type === "recovered" ? 3 : 2;
   };
   const note = (entry: Entry) => {
-    if (lastChangedBy(entry)) return badge(`last change of ${lastChangedBy(entry)}`);
+    if (lastChangedBy(entry)) return badge(`last change of ${lastChangedBy(entry)}${asOf}`);
     return timeOf(entry) > began && badge("noticed just afterwards");
   };
 

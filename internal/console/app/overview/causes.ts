@@ -103,6 +103,12 @@ function trend(finding: Finding): string {
   return finding.expected ? `usually about ${amount(Math.max(1, Math.round(finding.expected)))}` : "new";
 }
 
+function ending({ afterwards }: Finding): string | undefined {
+  if (!afterwards) return undefined;
+  const later = count(afterwards.requests, "later request");
+  return afterwards.failed ? `not seen in ${later}` : `${later} succeeded`;
+}
+
 /**
  * A button that summarizes a finding: what failed, why, for whom and when. `compared` is false without earlier traffic.
  */
@@ -131,6 +137,7 @@ export function causeEntry(finding: Finding, compared: boolean, open: () => void
       h("span", { class: "muted" }, affected !== events.length && "about ", count(affected, "request")),
     ),
     reason && h("span", { class: "reason clamp" }, reason),
+    line("Ended", ending(finding)),
     line("Trend", compared && trend(finding)),
     line("Node", nodesOf(events)),
     line("Service", mostFrequentOf((seen) => seen.service)),

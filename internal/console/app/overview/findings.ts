@@ -14,6 +14,8 @@ export interface Finding {
   /** How many requests are affected, and how many would be at the rate of the time before. Both can be estimates. */
   count: number;
   expected: number;
+  /** The later requests of its route in the period, if they show that these failures have stopped. */
+  afterwards?: { requests: number; failed: number };
   slow?: { field: "p50" | "p95" | "p99"; percentile: string; now: number; usual: number; against: string };
 }
 
@@ -23,12 +25,15 @@ export function refusedByGateway({ status, outcome }: Suspect): boolean {
 }
 
 /**
- * A key that is equal for requests that failed for the same reason. Only the reasons of guards and of the gateway's
- * refusals are regular enough to compare.
+ * A key that is equal for requests that failed for the same reason. Only the reasons of scripts, of guards and of the
+ * gateway's refusals are regular enough to compare, and only without their numbers, such as ports and durations.
  */
 export function causeOf(seen: Suspect): string {
   const refusedByGuard = seen.policy && [401, 403].includes(seen.status!);
-  const reason = (refusedByGuard || refusedByGateway(seen)) && seen.reason?.replace(/\d+/g, "");
+  const threw = seen.outcome === "script";
+  const reason = (threw || refusedByGuard || refusedByGateway(seen)) && seen.reason?.replace(/\d+/g, "");
+  // Two exceptions can have the same message, especially if most of it is hidden.
+  const position = threw && seen.reason?.match(/^\S+:\d+:\d+/)?.[0];
   return JSON.stringify([
     seen.status,
     seen.namespace,
@@ -37,6 +42,7 @@ export function causeOf(seen: Suspect): string {
     seen.failedUpstream,
     seen.canary,
     reason,
+    position,
   ]);
 }
 

@@ -4,14 +4,16 @@ import { Filter, noRoute, type Period, periodQuery, periodSegment, term } from "
 import { amount, count } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
 import { errors, stats, type TimeSeries } from "../shared/metrics.ts";
+import { Panel } from "../shared/panel.ts";
 import { changePanel } from "../views/transaction.ts";
 import { requestPanel } from "../views/request.ts";
 import { blame } from "./blame.ts";
-import { busiest } from "./busiest.ts";
 import { causeEntry, diagnose } from "./causes.ts";
 import { changeList, type ChangeLog, isEvent, keyOf } from "./changes.ts";
+import { currentFirst } from "./current.ts";
 import { type Finding, notable, ranked, type Suspect } from "./findings.ts";
 import { instanceTable } from "./instances.ts";
+import { senders } from "./senders.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */
 const maxCauses = 10;
@@ -36,7 +38,10 @@ export class Inspector {
   readonly element = h("aside", { class: "panel inspector", hidden: true, tabindex: -1, "aria-label": "Details" });
   private readonly options: InspectorOptions;
   private loading = new AbortController();
-  private opener: Element | null = null;
+  private readonly panel = new Panel(this.element, () => {
+    this.loading.abort();
+    this.options.select();
+  });
 
   constructor(options: InspectorOptions) {
     this.options = options;
@@ -44,10 +49,7 @@ export class Inspector {
   }
 
   close() {
-    this.loading.abort();
-    this.element.hidden = true;
-    this.options.select();
-    if (this.opener instanceof HTMLElement) this.opener.focus({ preventScroll: true });
+    this.panel.close();
   }
 
   /** Shows the suspects of a period. `subject` is a filter term, or empty. */
@@ -96,10 +98,9 @@ export class Inspector {
   private show(page: HTMLElement, back?: () => void) {
     this.loading.abort();
     this.loading = new AbortController();
-    if (!this.element.contains(document.activeElement)) this.opener = document.activeElement;
+    this.panel.open();
 
     fill(this.element, back && button("← Back", back, { class: "quiet back" }), page);
-    this.element.hidden = false;
     this.element.scrollTop = 0;
     this.element.focus();
   }
@@ -131,7 +132,7 @@ export class Inspector {
 
     const { events, missing } = now;
     const detailsIncomplete = events.length < errors(total);
-    const causes = ranked(findings, slowFirst);
+    const causes = await currentFirst(ranked(findings, slowFirst), period, signal);
     const shown = notable(causes);
     const folded = causes.filter((f) => !shown.includes(f));
     const [first] = causes;
@@ -149,8 +150,8 @@ export class Inspector {
     const entry = (f: Finding) => h("li", {}, causeEntry(f, before.requests > 0, () => open(f)));
     const list = (some: Finding[]) => h("ul", { class: "entries causes" }, ...some.map(entry));
 
-    const [senders, changes] = await Promise.all([
-      sendersOf(mainSuspect, period, signal),
+    const [mostRequests, changes] = await Promise.all([
+      senders(mainSuspect, { now, before }, period, signal),
       blame(first, period, (index) => this.showChange(index, back), signal),
     ]);
     return [
@@ -178,22 +179,9 @@ export class Inspector {
       instances.length > 0 && h("h3", {}, `Upstreams of ${mainSuspect.service}`),
       instances.length > 0 && instanceTable(instances),
       ...changes,
-      ...senders,
+      ...mostRequests,
     ];
   }
-}
-
-/** The busiest senders to a suspect's service, which other routes may share, or else to its route. */
-async function sendersOf(suspect: Suspect, period: Period, signal: AbortSignal): Promise<Child[]> {
-  const { namespace } = suspect;
-  const kind = suspect.service && !suspect.policy ? "service" : "route";
-  const name = suspect[kind];
-  if (!namespace || !name || name === noRoute) return [];
-  const unknown = (e: Error) => [h("p", { class: "muted" }, `Unknown: ${e.message}`)];
-  return [
-    h("h3", {}, `Most requests to ${kind} ${name}`),
-    ...(await busiest({ namespace, [kind]: name }, period, signal).catch(unknown)),
-  ];
 }
 
 /** A period with some context: at least five minutes around its middle. */

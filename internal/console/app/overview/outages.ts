@@ -1,7 +1,7 @@
 import { badge } from "../shared/card.ts";
 import { type Child, h } from "../shared/dom.ts";
 import { noRoute, type Period, periodQuery, term } from "../shared/filter.ts";
-import { clock, percent } from "../shared/format.ts";
+import { clock, count, percent } from "../shared/format.ts";
 import {
   errors,
   type Failures,
@@ -16,7 +16,17 @@ import { nodesOf } from "./causes.ts";
 import { groupBy, lookback } from "./evidence.ts";
 import { causeOf, isScan, isStray, minRequests, nameOf, rejectedByUpstream } from "./findings.ts";
 import { isDeleted } from "./lastchanges.ts";
-import { intervalsOf, joined, latest, minShare, type Run, shareOf, shiftOf } from "./shift.ts";
+import {
+  hasStopped,
+  intervalsOf,
+  joined,
+  lastFailures,
+  latest,
+  minShare,
+  type Run,
+  shareOf,
+  shiftOf,
+} from "./shift.ts";
 import { lostByRoutes, seriesOf } from "./unmatched.ts";
 
 /** How many routes are examined. Most take one request, and a failing one a few more. */
@@ -34,6 +44,8 @@ export interface Outage extends Run {
   name: string;
   /** The newest stored requests of the most frequent cause. There may be none. */
   events: Seen[];
+  /** How many requests have succeeded since the last interval with a failure. */
+  succeeded: number;
 }
 
 export interface Outages {
@@ -61,28 +73,37 @@ export function failureText(seen: Seen): string {
 async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undefined> {
   const { namespace, name } = row;
   const subject = { namespace, route: name || noRoute };
-  const intervals = intervalsOf(await seriesOf({ ...subject, since: `${lookback / 1000}s` }, signal));
+  const series = await seriesOf({ ...subject, since: `${lookback / 1000}s` }, signal);
+  const intervals = intervalsOf(series);
   if (!intervals.length) return undefined;
 
   const shift = shiftOf(intervals, name ? minShare : 0);
   const run = shift ?? joined(intervals);
   const nearlyAllFail = shareOf(run) >= 0.9;
   const hasServerErrors = row.status["5xx"] >= Math.max(minRequests, minShare * row.requests);
+
+  // The run may include an earlier incident, whose cause and share are not those of now.
+  const last = lastFailures(intervals.filter((interval) => interval.from >= run.from));
+  if (!last) return undefined;
+
+  const failsAgain = !last.succeeded && last.run.failed >= minRequests && shareOf(last.run) > shareOf(run);
   const latestShare = shareOf(latest(intervals, (2 * minRequests) / shareOf(run)));
-  const recovered = latestShare < (shareOf(run) + (shift?.usual ?? 0)) / 2;
+  const recovered = !failsAgain && latestShare < (shareOf(run) + (shift?.usual ?? 0)) / 2;
   if (recovered || !(shift || nearlyAllFail || hasServerErrors)) return undefined;
+
+  const lastHasServerErrors = series.points.some((p) => p.status["5xx"] && Date.parse(p.time) >= last.run.from);
 
   const query = {
     ...subject,
-    since: periodQuery(run).since,
-    status: hasServerErrors ? "5xx" : undefined,
+    since: periodQuery(last.run).since,
+    status: hasServerErrors && lastHasServerErrors ? "5xx" : undefined,
     limit: "100",
   };
   const failures = await stats<Failures>("failures", query, signal);
   const stored = failures.events.filter((e) => (e.namespace ?? "") === namespace && e.status! >= 400);
   const events = ofMainCause(stored);
   const [seen] = events;
-  const outage = { ...run, namespace, name, events };
+  const outage = { ...last.run, to: run.to, namespace, name, events, succeeded: last.succeeded };
 
   // The route of a canary need not be stored.
   if (name && !seen?.canary && (await isDeleted("route", namespace, name, signal))) return undefined;
@@ -92,7 +113,7 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
   // Anyone can cause the remaining failures, so they count only if requests that used to succeed no longer do.
   if (shift) {
     // Without a namespace, the intervals also have the unmatched requests of all namespaces.
-    if (!namespace && stored.length * 2 <= Math.min(100, run.failed)) return undefined;
+    if (!namespace && stored.length * 2 <= Math.min(100, outage.failed)) return undefined;
     if (isScan(events)) return shift.displaces && nearlyAllFail ? outage : undefined;
     if (shift.displaces && shareOf(shift) - shift.usual >= minShare) return outage;
     if (name) return undefined;
@@ -144,6 +165,7 @@ export function outageList(
     const [seen] = outage.events;
     const filterTerm = term("route", outage.namespace, outage.name || noRoute);
     const nodes = nodesOf(outage.events);
+    const recovering = hasStopped(outage, outage.succeeded);
 
     return h(
       "button",
@@ -152,9 +174,10 @@ export function outageList(
         "span",
         { class: "entry-head" },
         h("b", {}, qualified(outage.namespace, outage.name || "(no route)")),
-        badge(`${percent(outage.failed, outage.requests)} fail`, "bad"),
+        recovering ? badge("recovering", "warn") : badge(`${percent(outage.failed, outage.requests)} fail`, "bad"),
       ),
       seen && h("small", { class: "clamp" }, failureText(seen)),
+      outage.succeeded > 0 && h("small", {}, `The last ${count(outage.succeeded, "request")} succeeded`),
       h("small", {}, `Counted since ${clock(new Date(outage.from))}`, nodes && ` · ${nodes}`),
     );
   };

@@ -55,6 +55,34 @@ export function latest(intervals: Run[], requests: number): Run {
   return joined(intervals.slice(first));
 }
 
+/** Reports whether failures have stopped: chance explains so many requests without one in under 1 % of cases. */
+export function hasStopped({ failed, requests }: Pick<Run, "failed" | "requests">, requestsWithout: number): boolean {
+  // One more request keeps a few failures from passing for a certain one.
+  const share = Math.min(failed, requests) / (requests + 1);
+  return (1 - share) ** requestsWithout < 0.01;
+}
+
+/** The last run of failures, without earlier ones from which the route had recovered, and the successes after it. */
+export function lastFailures(intervals: Run[]): { run: Run; succeeded: number } | undefined {
+  let run: Run | undefined;
+  let succeeded = 0;
+  let healthy = 0;
+
+  for (const interval of intervals.toReversed()) {
+    if (!run) {
+      if (interval.failed) run = interval;
+      else succeeded += interval.requests;
+    } else if (shareOf(interval) < shareOf(run) / 10) {
+      healthy += interval.requests;
+      if (hasStopped(run, healthy)) break;
+    } else {
+      run = joined([interval, { ...run, requests: run.requests + healthy }]);
+      healthy = 0;
+    }
+  }
+  return run && { run, succeeded };
+}
+
 /**
  * Splits the intervals where the share of failures rises most clearly, and by at least `minGrowth`. It returns
  * undefined if chance explains that rise.
