@@ -453,8 +453,8 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 }
 
 func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
-	p.act("dialog", "requires a token", `e.close(), true`) // as a second Escape does
-	p.await(`document.querySelector("dialog").open`)
+	p.act("dialog", "requires a token", `e.close(), true`) // as Escape does
+	p.press(".logged-out button", "Log in")
 
 	p.do(chromedp.SendKeys("#token", "wrong"+kb.Enter))
 	p.see("dialog", "does not accept that token")

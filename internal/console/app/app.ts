@@ -1,19 +1,46 @@
-import { loadAccess } from "./shared/access.ts";
-import { ApiError, onTokenWanted } from "./shared/api.ts";
+import { type Access, loadAccess } from "./shared/access.ts";
+import { ApiError, forgetToken, hasToken, onSessionBack, onTokenWanted } from "./shared/api.ts";
 import { probe } from "./shared/connection.ts";
-import { h } from "./shared/dom.ts";
+import { button, h } from "./shared/dom.ts";
 import { fail } from "./shared/notice.ts";
 import { watch } from "./shared/stream.ts";
-import { shell } from "./shell.ts";
+import { restart, shell } from "./shell.ts";
 import { askForToken } from "./views/login.ts";
 
-onTokenWanted(askForToken);
+/** The user for whom the page was built. */
+let user: Access | undefined;
+
+/** Loads the page again if the user or their rights have changed. Then it never returns, so waiting requests end. */
+async function continueAs(access: Access) {
+  if (!user || JSON.stringify(access) === JSON.stringify(user)) return;
+  restart();
+  await new Promise(() => {});
+}
+
+/** Notices a login in another tab. Other requests report a failure. */
+function checkUser() {
+  if (user) loadAccess().then(continueAs, () => {});
+}
+
+function noAccess(error: ApiError): HTMLElement {
+  const logOut = () => {
+    forgetToken();
+    location.reload();
+  };
+
+  return h("main", {}, h("h1", {}, "No access"), h("p", {}, error.message), hasToken() && button("Log out", logOut));
+}
+
+onTokenWanted((refused) => askForToken(refused).then(continueAs));
+onSessionBack(checkUser);
+addEventListener("focus", checkUser);
+
 try {
-  shell(await loadAccess());
+  user = await loadAccess();
+  shell(user);
   void probe();
   watch();
 } catch (e) {
-  if (e instanceof ApiError && e.status === 403)
-    document.body.append(h("main", {}, h("h1", {}, "No access"), h("p", {}, e.message)));
+  if (e instanceof ApiError && e.status === 403) document.body.append(noAccess(e));
   else fail(e);
 }

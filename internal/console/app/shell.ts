@@ -1,4 +1,5 @@
 import { draftsSettled } from "./candidate/drafts.ts";
+import { forgetDrafts, type Kept, storeDrafts, storedDrafts } from "./drafts/kept.ts";
 import { isWaiting } from "./forms/references.ts";
 import { type Access, isEverywhere, listed } from "./shared/access.ts";
 import { forgetToken, hasToken } from "./shared/api.ts";
@@ -41,6 +42,8 @@ const namespaces = switcher(onNamespaceSwitch);
 const drafts = new Map<string, View>();
 let shown: View | undefined;
 let address = "";
+/** Why the console itself is leaving the page, if it is. */
+let leaving: "restart" | "logout" | undefined;
 
 /** Shows the navigation, and the view that the address names. */
 export function shell(access: Access) {
@@ -74,14 +77,55 @@ export function shell(access: Access) {
   addEventListener("hashchange", () => location.hash !== address && show());
   addEventListener(addressReplaced, () => {
     address = location.hash;
+    // A form that has created its resource becomes the page of that resource.
+    if (shown && document.title !== titleOf(shown)) announce(shown);
   });
   addEventListener(draftsSettled, listDrafts);
   addEventListener("keydown", onKeyDown);
   addEventListener("beforeunload", (event) => {
-    if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) event.preventDefault();
+    if (!leaving && unsavedViews().length) event.preventDefault();
   });
 
+  keepDrafts(access.author);
   show();
+}
+
+/** Loads the page again, without a question. The drafts stay with the user who typed them. */
+export function restart() {
+  leaving = "restart";
+  location.reload();
+}
+
+function unsavedViews(): View[] {
+  return [...drafts.values(), ...(shown ? [shown] : [])].filter((view) => view.unsaved?.());
+}
+
+/** Restores a user's drafts from the tab's storage, and stores them whenever the page may be unloaded. */
+function keepDrafts(author: string) {
+  for (const kept of storedDrafts(author)) {
+    const view = open(pathOf(kept.address), kept);
+    view.close?.();
+    drafts.set(kept.address, view);
+  }
+
+  const store = () => {
+    const kept = unsavedViews().flatMap((view) => view.kept?.() ?? []);
+    if (leaving !== "logout") storeDrafts(author, kept);
+  };
+
+  addEventListener("pagehide", store);
+  // A browser may unload a hidden page without any further event.
+  document.addEventListener("visibilitychange", store);
+}
+
+function logOut(access: Access) {
+  if (unsavedViews().length && !confirm("Log out and discard unsaved changes?")) return;
+
+  leaving = "logout";
+  forgetDrafts();
+  forgetToken();
+  if (access.logout) location.assign(access.logout);
+  else location.reload();
 }
 
 function expandMenu(expanded: boolean) {
@@ -135,16 +179,7 @@ function userInfo(access: Access): HTMLElement {
       { read: "read-only access", write: "write access", admin: name && "full access" }[access.role],
       !isEverywhere() && ` in ${access.namespaces.join(", ")}`,
     ),
-    (hasToken() || !!access.logout) &&
-      button(
-        "Log out",
-        () => {
-          forgetToken();
-          if (access.logout) location.assign(access.logout);
-          else location.reload();
-        },
-        { class: "quiet" },
-      ),
+    (hasToken() || !!access.logout) && button("Log out", () => logOut(access), { class: "quiet" }),
   );
 }
 
@@ -182,8 +217,7 @@ function show() {
   draft?.resume?.();
   main.scrollTop = 0;
   expandMenu(false);
-  document.title = `${shown.title} · DGate`;
-  namespaces.refresh();
+  announce(shown);
   listDrafts();
 
   const current = path[0] === "document" ? "collection" : path[0] || "overview";
@@ -193,6 +227,15 @@ function show() {
   }
 
   nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest" });
+}
+
+function titleOf(view: View): string {
+  return `${view.title} · DGate`;
+}
+
+function announce(view: View) {
+  document.title = titleOf(view);
+  namespaces.refresh();
 }
 
 function listDrafts() {
@@ -212,7 +255,7 @@ function listDrafts() {
   );
 }
 
-function open([name = "overview", ...rest]: string[]): View {
+function open([name = "overview", ...rest]: string[], kept?: Kept): View {
   const view = Object.hasOwn(views, name || "overview") && views[name || "overview"];
   if (view) return view.open(rest);
 
@@ -224,5 +267,5 @@ function open([name = "overview", ...rest]: string[]): View {
     };
 
   const isList = rest.length < kind.keys.length && rest[0] !== "+";
-  return isList ? resources(kind, rest) : resource(kind, rest);
+  return isList ? resources(kind, rest) : resource(kind, rest, kept);
 }

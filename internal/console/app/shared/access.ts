@@ -15,9 +15,12 @@ export interface Access {
 
 let access: Access = { author: "", role: "read", namespaces: [] };
 
-/** Loads the user's permissions. A server without roles responds with 404, and lets everybody do everything. */
-export async function loadAccess(): Promise<Access> {
-  access = await data<Access>("access").catch((error: ApiError) => {
+/**
+ * Loads the permissions of the user, or of a new token. A server without roles responds with 404, and lets everybody do
+ * everything.
+ */
+export async function loadAccess(token?: string): Promise<Access> {
+  access = await data<Access>("access", { token }).catch((error: ApiError) => {
     if (error.status !== 404) throw error;
     return { author: "", role: "admin", namespaces: ["*"] };
   });

@@ -14,11 +14,16 @@ export class ApiError extends Error {
   readonly code: string;
   readonly fields: FieldError[];
 
-  constructor(status: number, text: string, code = "", fields: FieldError[] = []) {
-    super(text);
+  constructor(status: number, text: string, code = "", fields: FieldError[] = [], cause?: string) {
+    super(text, { cause });
     this.status = status;
     this.code = code;
     this.fields = fields;
+  }
+
+  /** Whether the server may have carried out the request nevertheless. */
+  get inconclusive(): boolean {
+    return this.status === 0 || this.status >= 500;
   }
 
   /** Whether the same request may succeed later. After a 401, the user may log in from another tab. */
@@ -31,22 +36,30 @@ export interface Options {
   method?: string;
   body?: unknown;
   signal?: AbortSignal;
+  /** A token to try in place of the tab's. If it is refused, the request fails without a prompt. */
+  token?: string;
 }
 
 const tokenKey = "dgate-token";
 let pendingPrompt: Promise<void> | undefined;
-let askForToken: (refused: boolean) => Promise<string> = () =>
-  Promise.reject(new Error("cannot prompt for a token"));
+let askForToken: (refused: boolean) => Promise<void> = () => Promise.reject(new Error("cannot prompt for a token"));
+let sessionEnded = false;
+let sessionBack = () => {};
 
 /** Sets the function that prompts the user for a token when the server requires one. */
 export function onTokenWanted(ask: typeof askForToken) {
   askForToken = ask;
 }
 
+/** Sets the function to call when a request succeeds again after a single sign-on session has ended. */
+export function onSessionBack(listener: () => void) {
+  sessionBack = listener;
+}
+
 /** Sends a request to the admin API. If the server requires a token, it prompts for one and tries again. */
 export async function request(path: string, options: Options = {}): Promise<Response> {
   for (;;) {
-    const token = sessionStorage.getItem(tokenKey);
+    const token = options.token ?? sessionStorage.getItem(tokenKey);
     const headers: Record<string, string> = { "X-DGate-Source": "console" };
     // The editor compares the values in its form itself.
     if (!path.startsWith(api("apply"))) headers["X-DGate-Show-Values"] = "true";
@@ -61,11 +74,15 @@ export async function request(path: string, options: Options = {}): Promise<Resp
       cache: "no-store",
     }).catch(throwUnreachable);
 
+    if (response.ok && sessionEnded) {
+      sessionEnded = false;
+      sessionBack();
+    }
     if (response.ok) return response;
 
     if (response.status >= 500) void probe();
     const wantsToken = response.status === 401 && response.headers.get("WWW-Authenticate")?.startsWith("Bearer");
-    if (!wantsToken) throw await errorOf(response);
+    if (!wantsToken || options.token !== undefined) throw await errorOf(response);
     // Another request may have obtained a new token in the meantime.
     if (sessionStorage.getItem(tokenKey) === token) await renewToken(token !== null);
   }
@@ -79,25 +96,23 @@ function throwUnreachable(error: Error): never {
 
 /** Asks for a token once, however many requests need it. */
 function renewToken(refused: boolean): Promise<void> {
-  pendingPrompt ??= askForToken(refused)
-    .then((token) => sessionStorage.setItem(tokenKey, token))
-    .finally(() => {
-      pendingPrompt = undefined;
-    });
+  pendingPrompt ??= askForToken(refused).finally(() => {
+    pendingPrompt = undefined;
+  });
   return pendingPrompt;
 }
 
 async function errorOf(response: Response): Promise<ApiError> {
-  const text = await response.text();
+  const text = await response.text().catch(throwUnreachable);
   // A login in front of the admin API, such as dgate_oidc, sends only a page load to its provider.
   if (response.status === 401 && !text) {
-    const advice = "Reload the page to log in, or log in from another tab to keep unsaved changes.";
-    return new ApiError(401, `Your session has ended. ${advice}`);
+    sessionEnded = true;
+    return new ApiError(401, "Your session has ended. Reload the page to log in, or log in from another tab.");
   }
 
   try {
     const body = JSON.parse(text);
-    return new ApiError(response.status, body.error ?? text, body.code, body.fields);
+    return new ApiError(response.status, body.error ?? text, body.code, body.fields, body.cause);
   } catch {
     return new ApiError(response.status, text || `${response.status} ${response.statusText}`);
   }
@@ -147,6 +162,11 @@ export async function withWarnings<T>(path: string, options: Options): Promise<T
 /** The path of an endpoint below `api/v1`. */
 export function api(...segments: string[]): string {
   return ["api", "v1", ...segments.map(encodeURIComponent)].join("/");
+}
+
+/** Uses a token until the tab is closed. */
+export function keepToken(token: string) {
+  sessionStorage.setItem(tokenKey, token);
 }
 
 /** Removes the token from this tab's session. */

@@ -26,13 +26,16 @@ export function fail(error: unknown) {
 function show(text: string, className: string, timeout: number, warnings: Finding[] = []) {
   const notice = h(
     "div",
-    { class: className },
+    { class: className, "data-text": text },
     h("div", {}, text, ...warningLines(warnings)),
     button("Close", () => notice.remove(), { class: "quiet" }),
   );
 
-  // Unread warnings stay, but not so many that they cover the page.
-  const unread = [...container.children].filter((old) => old.querySelector(".warn"));
+  // Unread warnings stay, unless the same action was repeated, which outdates them.
+  const unread = [...container.children].filter(
+    (old) => old.querySelector(".warn") && old.getAttribute("data-text") !== text,
+  );
   container.replaceChildren(...unread.slice(-2), notice);
+  container.scrollTop = notice.offsetTop;
   if (timeout) setTimeout(() => notice.remove(), timeout);
 }

@@ -1,3 +1,4 @@
+import type { Kept } from "../drafts/kept.ts";
 import { pageDocs } from "./docs.ts";
 import { type Child, h } from "./dom.ts";
 
@@ -11,6 +12,8 @@ export interface View {
   unsaved?(): boolean;
   /** Continues after `close`. A view that has this is kept as a draft if it is left with unsaved changes. */
   resume?(): void;
+  /** What the tab keeps of the unsaved changes over a reload. */
+  kept?(): Kept | undefined;
 }
 
 /** The event that tells the shell of `replaceAddress`. */

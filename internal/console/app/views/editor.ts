@@ -1,12 +1,14 @@
 import { askForCanary } from "../candidate/dialogs.ts";
-import { triedDrafts } from "../candidate/drafts.ts";
+import { draftsSettled, triedDrafts } from "../candidate/drafts.ts";
+import { startCandidate } from "../candidate/start.ts";
+import { type Kept, keepable } from "../drafts/kept.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
 import { finishCreating } from "../forms/references.ts";
 import { asChosen, same, written } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
-import { ApiError, api, exactData, type FieldError, request, withWarnings } from "../shared/api.ts";
+import { ApiError, api, exactData, type FieldError, type Finding } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
 import { fail, tell } from "../shared/notice.ts";
@@ -23,9 +25,28 @@ export interface Draft {
   edits: Resource;
   /** The labels of the edited fields that someone else has changed, too. */
   conflicts: string[];
+  /** The labels of the fields that a reload has not kept whole. */
+  incomplete?: string[];
+  /** Brings back the edits that Discard has just removed. */
+  undo?(): void;
 }
 
-type Edit = (stored: Resource, draft?: Draft) => void;
+/** The page that shows an editor. */
+interface Page {
+  /** Replaces the editor with one for another version. */
+  edit(stored: Resource, draft?: Draft): void;
+  /** Replaces the editor with an earlier one. */
+  show(editor: Editor): void;
+}
+
+/** A save: the form's value, the resource that was sent for it, and what is known of the outcome. */
+interface Attempt {
+  typed: Resource;
+  put: Resource;
+  outcome: "unknown" | "failed" | "saved";
+  /** Why it has failed, if no later validation would say so. */
+  error?: string;
+}
 
 /** Editor is the form of a resource, with a preview of the change beside it. A resource without a version is new. */
 export class Editor {
@@ -34,31 +55,34 @@ export class Editor {
   readonly exists: boolean;
   private readonly kind: Kind;
   private readonly editable: boolean;
-  private readonly reopen: Edit;
+  private readonly page: Page;
+  private readonly draft: Draft | undefined;
   private readonly form: Form;
   private readonly preview: Preview;
   private readonly problems = h("div", { class: "problems bad", role: "alert" });
   private readonly save: HTMLButtonElement;
   private readonly rehearse = button("Rehearse", () => void this.startCandidate("rehearse=60s").catch(fail));
   private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
-  private readonly discard = button("Discard", () => this.replace(this.stored), {
+  private readonly discard = button("Discard", () => this.discardEdits(), {
     class: "quiet discard",
     hidden: true,
   });
-  /** The form's value without edits. It is undefined once the editor is replaced or has created its resource. */
+  private readonly undo: HTMLElement | undefined;
+  /** The form's value without edits. It is undefined once the editor is replaced. */
   private baseline: Resource | undefined;
-  /** The last candidate that was started from the form, and the form's value at that time. */
-  private tried: { id: string; mode: string; typed: Resource } | undefined;
+  /** The form's value when the last candidate was started from it. */
+  private tried: Resource | undefined;
+  private attempt: Attempt | undefined;
   private timer = 0;
   private checking = new AbortController();
   private closed = false;
   private saving = false;
 
-  /** `edit` replaces this editor with one for another version. */
-  constructor(kind: Kind, stored: Resource, edit: Edit, draft?: Draft) {
+  constructor(kind: Kind, stored: Resource, page: Page, draft?: Draft) {
     this.kind = kind;
     this.stored = stored;
-    this.reopen = edit;
+    this.page = page;
+    this.draft = draft;
     this.exists = stored.version !== undefined;
 
     const rounded = isRounded(stored);
@@ -71,6 +95,8 @@ export class Editor {
 
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
     this.canary.title = "Apply the change to a growing share of the traffic, and roll it back if more requests fail";
+
+    this.undo = draft?.undo && button("Undo discard", draft.undo, { class: "quiet discard" });
 
     const values = asChosen(kind, stored);
     this.form = new Form(kind, { ...values, ...draft?.edits }, this.exists, () => this.changed());
@@ -101,6 +127,35 @@ export class Editor {
     }
   }
 
+  /** What may be stored of the unsaved edits. */
+  kept(address: string): Kept {
+    const edits: Resource = {};
+    const unreadable: string[] = [];
+    const base = this.baseline ?? {};
+    const oldValues = written(this.kind, base);
+
+    // One field that cannot be read must not cost the others.
+    for (const field of this.kind.fields) {
+      const { name } = field;
+      try {
+        const value = this.form.valueAt(name);
+        if (!same(oldValues[name], written(this.kind, { [name]: value })[name])) edits[name] = value;
+      } catch {
+        unreadable.push(labelOf(field));
+      }
+    }
+
+    const { fields, incomplete } = keepable(this.kind, this.stored, edits);
+    return {
+      address,
+      version: this.stored.version,
+      fields,
+      incomplete: [...new Set([...(this.draft?.incomplete ?? []), ...incomplete, ...unreadable])],
+      conflicts: this.draft?.conflicts ?? [],
+      tried: this.tried !== undefined,
+    };
+  }
+
   close() {
     this.closed = true;
     this.cancelCheck();
@@ -113,6 +168,7 @@ export class Editor {
   }
 
   private render(conflicts: string[]): HTMLElement {
+    const incomplete = this.draft?.incomplete ?? [];
     const trials = this.kind.routed ? [this.rehearse, this.canary] : [];
     const change = h(
       "div",
@@ -124,8 +180,14 @@ export class Editor {
           { class: "warn" },
           `Someone else also changed ${conflicts.join(", ")}. Saving replaces their version: check the diff.`,
         ),
+      incomplete.length > 0 &&
+        h(
+          "p",
+          { class: "warn" },
+          `Check ${incomplete.join(", ")}: a reload keeps nothing that is malformed or may be a credential.`,
+        ),
       this.problems,
-      this.editable && h("div", { class: "filters" }, this.save, ...trials, this.discard),
+      this.editable && h("div", { class: "filters" }, this.save, ...trials, this.discard, this.undo),
     );
 
     const beside = h("div", { class: "beside" }, change, ...(this.editable ? this.form.beside() : []));
@@ -156,6 +218,7 @@ export class Editor {
   }
 
   private changed() {
+    if (this.unsaved()) this.undo?.remove(); // it would destroy the newer edits
     this.enableActions(false);
     this.checkAfter(checkDelay);
   }
@@ -177,20 +240,44 @@ export class Editor {
 
   /** Has the server validate the form in a dry run, and previews the change. */
   private async check() {
+    if (this.saving) return this.checkAfter(checkDelay);
+
     this.discard.hidden = !this.unsaved();
     this.checking = new AbortController();
     const { signal } = this.checking;
 
     try {
       const { results, warnings } = await apply([this.operation()], true, signal);
-      this.showErrors([]);
+      // The version is still the one that was opened, so no save has arrived.
+      if (this.attempt?.outcome === "unknown") this.attempt.outcome = "failed";
+      const failure = this.attempt?.error;
+      this.showErrors([], failure && h("p", {}, `Saving has failed: ${failure}`), failure && this.saveState());
       const before = this.exists ? this.stored : undefined;
       this.preview.show(this.kind, this.form.value(), before, results[0], warnings);
       this.enableActions(this.editable && results[0]!.action !== "unchanged");
     } catch (error) {
-      if (error instanceof ApiError && error.status === 412 && (await this.settle())) return;
-      if (!signal.aborted) this.reportError(error);
+      if (!signal.aborted) await this.handleError(error, signal);
     }
+  }
+
+  /** Reports an error, unless it is a conflict with this form's own save or candidate. */
+  private async handleError(error: unknown, signal?: AbortSignal) {
+    let reported = error;
+    try {
+      const isConflict = error instanceof ApiError && error.status === 412;
+      if (isConflict && ((await this.confirmSave()) || (await this.settle()))) return;
+    } catch (lookupError) {
+      reported = lookupError;
+    }
+
+    if (!signal?.aborted) this.reportError(reported);
+  }
+
+  /** Says whether the edits are saved. */
+  private saveState(): Child {
+    if (this.attempt?.outcome === "unknown")
+      return h("p", {}, "It is not known yet whether your changes were saved. They stay in the form.");
+    return this.unsaved() && h("p", {}, "Your changes are not saved yet, and stay in the form.");
   }
 
   /** Shows errors at their fields, and the others below the change. */
@@ -207,12 +294,7 @@ export class Editor {
   private reportError(error: unknown) {
     this.enableActions(false);
     if (error instanceof ApiError && error.temporary) {
-      this.showErrors(
-        [],
-        h("p", {}, error.message),
-        h("p", {}, "Your changes are not saved yet, and stay in the form."),
-      );
-
+      this.showErrors([], h("p", {}, error.message), this.saveState());
       this.preview.say("The change cannot be checked now.");
       this.checkAfter(retryDelay);
     } else if (error instanceof ApiError && error.status === 412 && this.exists) {
@@ -249,10 +331,12 @@ export class Editor {
       }
 
       const edits = this.editsSince(base);
+      for (const name of kind.keys) delete edits[name]; // typed during a Create, they would name another resource
       const conflicts = kind.fields.filter(
         ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
       );
-      this.replace(latest, { edits, conflicts: conflicts.map(labelOf) });
+      const incomplete = findConflicts ? this.draft?.incomplete : undefined;
+      this.replace(latest, { edits, conflicts: conflicts.map(labelOf), incomplete });
     } catch (error) {
       this.reportError(error);
     }
@@ -260,40 +344,57 @@ export class Editor {
 
   private replace(stored: Resource, draft?: Draft) {
     this.baseline = undefined;
-    this.reopen(stored, draft);
+    this.page.edit(stored, draft);
+  }
+
+  private discardEdits() {
+    const { baseline } = this;
+    const undo = () => {
+      this.baseline = baseline;
+      this.page.show(this);
+      this.resume();
+    };
+
+    this.replace(this.stored, { edits: {}, conflicts: [], undo });
   }
 
   /** Tries the change on live requests, in place of this form's previous rehearsal. The form stays as a draft. */
   private async startCandidate(query: string) {
     const typed = this.form.value();
     const address = location.hash;
-    const body = { operations: [this.operation()] };
-
-    if (this.tried?.mode === "rehearsal") {
-      const ignoreNotFound = (error: ApiError) => error.status === 404 || Promise.reject(error);
-      await request(`candidate?id=${this.tried.id}`, { method: "DELETE" }).catch(ignoreNotFound);
-    }
-
-    const { id, mode, warnings } = await withWarnings<{ id: string; mode: string }>(`candidate?${query}`, {
-      method: "PUT",
-      body,
-    });
+    const warnings = await startCandidate(this.fullName(typed), this.operation(), query);
 
     if (warnings.length) tell("The candidate has started.", warnings);
-    this.tried = { id, mode, typed };
-    const name = `${this.kind.name} ${keyOf(this.kind, { namespace: "default", ...typed }).join("/")}`;
-    triedDrafts.set(address, { address, name, unsaved: () => this.unsaved(), settle: () => this.settle() });
+    this.markTried(address, typed);
     location.hash = href("candidate");
+  }
+
+  /** Records that a value of the form at an address was submitted as a candidate. */
+  markTried(address: string, typed = this.form.value()) {
+    this.tried = typed;
+    const name = this.fullName(typed);
+    triedDrafts.set(address, { address, name, unsaved: () => this.unsaved(), settle: () => this.settle() });
+  }
+
+  private fullName(typed: Resource): string {
+    return `${this.kind.name} ${keyOf(this.kind, { namespace: "default", ...typed }).join("/")}`;
   }
 
   /** Continues with the stored resource if the tried change has been promoted, and reports whether it has. */
   private async settle(): Promise<boolean> {
-    const typed = this.tried?.typed;
+    const typed = this.tried;
     if (!typed) return false;
-    const plan = await apply([{ kind: this.kind.name, put: typed }], true).catch(() => undefined); // the draft stays
-    if (plan?.results[0]?.action !== "unchanged") return false;
+    if (!(await this.isStored(typed).catch(() => false))) return false; // the draft stays
     if (this.baseline) await this.reload(typed, false, { namespace: "default", ...typed });
     return true;
+  }
+
+  /** Whether the server has exactly this resource. It throws if the server cannot tell now. */
+  private async isStored(put: Resource): Promise<boolean> {
+    const plan = await apply([{ kind: this.kind.name, put }], true).catch((error: ApiError) =>
+      error.temporary ? Promise.reject(error) : undefined,
+    );
+    return plan?.results[0]?.action === "unchanged";
   }
 
   private async submit() {
@@ -304,21 +405,56 @@ export class Editor {
     this.cancelCheck();
 
     try {
-      const typed = this.form.value();
-      const operation = this.operation();
-      const { put } = operation;
-      const { warnings } = await apply([operation]);
-      if (put.value && !typed.value) showText(String(put.value));
-      tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
-
-      this.baseline = this.exists ? typed : undefined;
-      const address = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...put }));
-      if (this.exists || address === location.hash) await this.reload(typed);
-      else if (!finishCreating(put)) location.hash = address;
+      await this.send();
     } catch (error) {
-      this.reportError(error);
+      await this.handleError(error);
     }
 
     this.saving = false;
+  }
+
+  private async send() {
+    const typed = this.form.value();
+    const operation = this.operation();
+    // An earlier attempt may still arrive, so a new key must keep its generated value.
+    const put = this.attempt && same(this.attempt.typed, typed) ? this.attempt.put : operation.put;
+    const attempt: Attempt = { typed, put, outcome: "unknown" };
+    this.attempt = attempt;
+
+    const { warnings } = await apply([{ ...operation, put }]).catch((error: ApiError) => {
+      if (!error.inconclusive) attempt.outcome = "failed";
+      if (error.temporary) attempt.error = error.message;
+      throw error;
+    });
+    await this.finishSave(attempt, warnings);
+  }
+
+  /** Finishes the last save if the server has it although no response has said so, and reports whether it has. */
+  private async confirmSave(): Promise<boolean> {
+    const { attempt } = this;
+    if (!attempt) return false;
+
+    if (!(await this.isStored(attempt.put))) {
+      this.attempt = undefined;
+      return false;
+    }
+
+    await this.finishSave(attempt);
+    return true;
+  }
+
+  /** Announces a save once, and continues with the stored resource and whatever was typed meanwhile. */
+  private async finishSave(attempt: Attempt, warnings: Finding[] = []) {
+    const { typed, put } = attempt;
+    if (attempt.outcome !== "saved") {
+      attempt.outcome = "saved";
+      this.baseline = typed;
+      if (put.value && !typed.value) showText(String(put.value));
+      tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
+      if (!this.exists) finishCreating(put);
+    }
+
+    await this.reload(typed, false, this.exists ? this.stored : { namespace: "default", ...put });
+    dispatchEvent(new Event(draftsSettled)); // the user may have left the page meanwhile
   }
 }

@@ -1,19 +1,25 @@
+import { draftsSettled } from "../candidate/drafts.ts";
+import { type Kept, restore } from "../drafts/kept.ts";
+import { noteCursor } from "../forms/cursor.ts";
 import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
 import { home, mayWriteKind } from "../shared/access.ts";
-import { api, exactData } from "../shared/api.ts";
+import { type ApiError, api, exactData } from "../shared/api.ts";
 import type { Card } from "../shared/card.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { button, type Child, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
 import { kubernetesNote } from "../shared/kubernetes.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
-import { empty, head, headOf, type View } from "../shared/view.ts";
+import { empty, head, headOf, replaceAddress, type View } from "../shared/view.ts";
 import { type Draft, Editor } from "./editor.ts";
 import { remove } from "./remove.ts";
 
-/** The page of one resource: its relations and its form. A path that begins with + is that of a new one. */
-export function resource(kind: Kind, path: string[]): View {
+/**
+ * The page of one resource: its relations and its form. A path that begins with + is that of a new one. `kept` has the
+ * edits from before a reload.
+ */
+export function resource(kind: Kind, path: string[], kept?: Kept): View {
   const isNew = path[0] === "+";
   const heading = isNew ? `New ${kind.name}` : path.at(-1)!;
   const element = h("div", { class: "view" }, head(heading));
@@ -21,6 +27,15 @@ export function resource(kind: Kind, path: string[]): View {
   let editor: Editor | undefined;
   let cards: Card[] = [];
   let closed = false;
+  let pending = kept;
+
+  const openedAt = kept?.address ?? location.hash;
+  const address = () => (isNew && editor?.exists ? href(kind.name, ...keyOf(kind, editor.stored)) : openedAt);
+
+  /** Makes this the page of the resource that it has created. The form stays, so that no key press is lost. */
+  const updateAddress = () => {
+    if (!closed && location.hash === openedAt && address() !== openedAt) replaceAddress(address());
+  };
 
   const showCards = () => {
     for (const card of cards) card.close();
@@ -28,9 +43,12 @@ export function resource(kind: Kind, path: string[]): View {
     fill(cardContainer, ...cards.map((card) => card.element));
   };
 
-  const edit = (stored: Resource, draft?: Draft) => {
+  const show = (next: Editor) => {
+    const { stored } = next;
+    const restoreCursor = noteCursor(element);
     editor?.close();
-    editor = new Editor(kind, stored, edit, draft);
+    editor = next;
+    pending = undefined;
     if (closed) editor.close();
 
     const deleted = () => {
@@ -47,26 +65,49 @@ export function resource(kind: Kind, path: string[]): View {
       cardContainer,
       editor.element,
     );
+    restoreCursor();
+    updateAddress();
+  };
+
+  const edit = (stored: Resource, draft?: Draft) => show(new Editor(kind, stored, { edit, show }, draft));
+
+  const begin = (latest: Resource) => {
+    if (!kept) return edit(latest);
+    const { stored, edits } = restore(kind, kept, latest);
+    edit(stored, { edits, conflicts: kept.conflicts, incomplete: kept.incomplete });
+    if (kept.tried) editor?.markTried(kept.address);
+    dispatchEvent(new Event(draftsSettled)); // the server may have these edits by now
+  };
+
+  const loadFailed = (error: ApiError) => {
+    // A draft outlasts its resource.
+    if (kept && error.status === 404) begin(Object.fromEntries(kind.keys.map((name, i) => [name, path[i]])));
+    else fill(element, head(heading), empty(error.message));
   };
 
   const load = () =>
     exactData<Resource>(api(kind.name, ...path)).then(
-      (stored) => editor ?? edit(stored),
-      (error: Error) => editor ?? fill(element, head(heading), empty(error.message)),
+      (stored) => editor ?? begin(stored),
+      (error: ApiError) => editor ?? loadFailed(error),
     );
 
-  if (isNew) edit(prefilled(kind, path.slice(1)));
+  if (isNew) begin(prefilled(kind, path.slice(1)));
   else void load();
   const unsubscribe = onReconnect(() => editor ?? load());
 
   return {
-    title: heading,
+    get title() {
+      return editor?.exists ? nameOf(kind, editor.stored) : heading;
+    },
     element,
-    unsaved: () => editor?.unsaved() ?? false,
+    unsaved: () => editor?.unsaved() ?? pending !== undefined,
+    kept: () => editor?.kept(address()) ?? pending,
     resume() {
       closed = false;
       showCards();
-      editor?.resume();
+      updateAddress();
+      if (editor) editor.resume();
+      else void load();
     },
     close() {
       closed = true;
