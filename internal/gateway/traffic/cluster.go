@@ -16,9 +16,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
-// askTimeout is how long another node may take to respond.
-const askTimeout = 3 * time.Second
-
 // Cluster connects the nodes.
 type Cluster interface {
 	// Self returns the ID of this node.
@@ -40,6 +37,8 @@ type Reporter struct {
 	InFlight iter.Seq[InFlight]
 	// FailedRuns yields the last run of each failing job, as the replicated store has it. It may be nil.
 	FailedRuns iter.Seq[event.Run]
+
+	hung hungNodes
 }
 
 // topic is the subject of a request to a node.
@@ -157,9 +156,6 @@ func (r *Reporter) newClusterQuery() *clusterQuery {
 // askNodes sends a query to all nodes, and returns their responses, with that of this node first. A node that fails
 // moves from cq.others to cq.missingNodes.
 func (cq *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeResponse {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-
 	responses := make([]*nodeResponse, len(cq.others))
 	var wg sync.WaitGroup
 	for i, id := range cq.others {
@@ -190,7 +186,7 @@ func (cq *clusterQuery) askRemote(ctx context.Context, id string, req nodeReques
 	if err != nil {
 		return nil
 	}
-	data, err := cq.Cluster.Ask(ctx, id, request)
+	data, err := cq.ask(ctx, id, request)
 	if err != nil {
 		return nil
 	}
