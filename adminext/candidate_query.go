@@ -132,9 +132,9 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 
 	if query.Get("step") == "" {
 		if len(shares) > 1 {
-			return nil, resource.Errorf(
-				resource.BadRequest, "a canary with several shares needs step, the duration of each, such as 5m",
-			)
+			missing := invalidParam("step", "is required for several stages, such as 5m")
+			missing.Message = "a canary with several shares needs step, the duration of each, such as 5m"
+			return nil, missing
 		}
 		return record, nil
 	}
@@ -153,20 +153,20 @@ func parseCanaryLimits(query url.Values, record *candidate.Record) error {
 		text := query.Get("max4xx")
 		limit, err := parsePercentage(text)
 		if err != nil {
-			return resource.Errorf(resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", text)
+			return invalidParam("max4xx", "must be a percentage such as 5%%, not %q", text)
 		}
 		record.Max4xx = &limit
 	}
 
 	if query.Has("canaryBy") && record.By != candidate.ByRequest && record.By != candidate.ByAddress {
-		return resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", record.By)
+		return invalidParam("canaryBy", "must be request or address, not %q", record.By)
 	}
 
 	if query.Has("maxLatency") {
 		text := query.Get("maxLatency")
 		limit, err := duration.Parse(text)
 		if err != nil || limit < time.Millisecond || limit > maxDuration {
-			return resource.Errorf(resource.BadRequest, "maxLatency must be from 1ms to 24h, not %q", text)
+			return invalidParam("maxLatency", "must be from 1ms to 24h, not %q", text)
 		}
 		record.MaxLatency = limit
 	}
@@ -198,7 +198,7 @@ func parseCanarySchedule(query url.Values, shares []float64, record *candidate.R
 
 	if text := query.Get("minRequests"); text != "" {
 		if record.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)
+			return invalidParam("minRequests", "must be a number such as 20, not %q", text)
 		}
 	}
 	return nil
@@ -211,14 +211,10 @@ func parseShares(list string) ([]float64, error) {
 		share, err := parsePercentage(strings.TrimSpace(text))
 		switch {
 		case err != nil || share == 0:
-			return nil, resource.Errorf(
-				resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", text,
-			)
+			return nil, invalidParam("canary", "must be a share of the clients such as 5%%, not %q", text)
 		case len(shares) > 0 && share <= shares[len(shares)-1], len(shares) == maxShares:
-			return nil, resource.Errorf(
-				resource.BadRequest,
-				"canary must list up to %d shares in ascending order, such as 5%%,25%%,100%%",
-				maxShares,
+			return nil, invalidParam(
+				"canary", "must list up to %d shares in ascending order, such as 5%%,25%%,100%%", maxShares,
 			)
 		}
 		shares = append(shares, share)
@@ -226,10 +222,16 @@ func parseShares(list string) ([]float64, error) {
 	return shares, nil
 }
 
+// invalidParam returns the error for a query parameter. Its field error lets the console use its own name for it.
+func invalidParam(name, format string, args ...any) *resource.Error {
+	field := resource.Invalid(name, "", format, args...)
+	return &resource.Error{Code: resource.BadRequest, Message: field.Error(), Fields: []*resource.FieldError{field}}
+}
+
 func parseDurationParam(query url.Values, name string) (time.Duration, error) {
 	d, err := duration.Parse(query.Get(name))
 	if err != nil || d < time.Second || d > maxDuration {
-		return 0, resource.Errorf(resource.BadRequest, "%s must be from 1s to 24h, not %q", name, query.Get(name))
+		return 0, invalidParam(name, "must be from 1s to 24h, not %q", query.Get(name))
 	}
 	return d, nil
 }
@@ -239,7 +241,7 @@ func parseDurationParam(query url.Values, name string) (time.Duration, error) {
 func parsePercentageParam(query url.Values, name string, value *float64) (err error) {
 	if text := query.Get(name); text != "" {
 		if *value, err = parsePercentage(text); err != nil {
-			return resource.Errorf(resource.BadRequest, "%s must be a percentage such as 1%%, not %q", name, text)
+			return invalidParam(name, "must be a percentage such as 1%%, not %q", text)
 		}
 	}
 	return nil
