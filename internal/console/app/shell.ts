@@ -117,7 +117,8 @@ function onNamespaceSwitch() {
 
 function pathOf(hash: string): string[] {
   try {
-    return hash.split("/").slice(1).map(decodeURIComponent);
+    const [path = ""] = hash.split("?");
+    return path.split("/").slice(1).map(decodeURIComponent);
   } catch {
     return [hash]; // malformed, so no page has this name
   }

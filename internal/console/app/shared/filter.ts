@@ -54,7 +54,8 @@ export class Filter {
   private readonly words: string[] = [];
 
   constructor(text: string) {
-    for (const word of text.split(/\s+/)) {
+    const withJoinedTerms = text.replaceAll(/\b(route|service|consumer):\s+/g, "$1:");
+    for (const word of withJoinedTerms.split(/\s+/)) {
       const [, kind, namespace, name] = /^(route|service|consumer):(?:([\w.-]+)\/)?(.+)$/.exec(word) ?? [];
       if (kind) Object.assign(this.query, { [kind]: name }, namespace && { namespace });
       else if (word) this.words.push(word.toLowerCase());

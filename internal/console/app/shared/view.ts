@@ -24,7 +24,7 @@ export function replaceAddress(hash: string) {
 
 /** The head of the current view: its title, its actions and a link to its docs. */
 export function head(title: Child, ...actions: Child[]): HTMLElement {
-  return headOf(location.hash.split("/")[1] || "overview", title, ...actions);
+  return headOf(location.hash.split(/[/?]/)[1] || "overview", title, ...actions);
 }
 
 /** Like `head`, for a named view or kind, which may be drawn while another one is shown. */

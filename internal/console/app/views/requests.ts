@@ -1,6 +1,7 @@
+import { parameter, setParameter, setPath } from "../shared/address.ts";
 import { periodText } from "../shared/axes.ts";
 import { button, eachFrame, fill, h, href } from "../shared/dom.ts";
-import { caller, ended, Filter, type Period, periodQuery } from "../shared/filter.ts";
+import { caller, ended, Filter, type Period, periodQuery, periodSegment } from "../shared/filter.ts";
 import { clock, took } from "../shared/format.ts";
 import { qualified } from "../shared/metrics.ts";
 import { Rows } from "../shared/rows.ts";
@@ -38,34 +39,48 @@ export class RequestList {
   });
   private readonly unsubscribe = listen((added) => this.add(added));
   private readonly note = h("p", { class: "live-note muted", role: "status" });
-  private readonly stored = new StoredFailures(() => this.paused || this.refilter()); // even if hovered
+  /** Loaded failures are shown even while the mouse is over the list. */
+  private readonly stored = new StoredFailures(() => (this.paused ? this.draw() : this.refilter()));
   private readonly period: Period | undefined;
   private filter = new Filter("");
   private connected = !problem;
   private shown: Seen[] = [];
   private addedSinceDraw = 0;
-  private status = "";
+  private status: string = statuses.find(([digit]) => digit === parameter("status"))?.[0] ?? "";
   private paused = false;
   private hovered = false;
 
   constructor(text: string, period?: Period) {
     this.period = period;
+    const periodLabel = period && `${periodText(period)} ✕`;
+    const allTimes = h("a", { class: "button", href: href("live", text), title: "Show all times" }, periodLabel);
+
+    const typed = () => {
+      setPath("live", this.search.value, period ? periodSegment(period) : "");
+      allTimes.href = href("live", this.search.value);
+      this.refilter();
+    };
+
+    const chooseStatus = (status: string) => {
+      setParameter("status", status);
+      this.refilter(status);
+    };
+
     this.search = h("input", {
       type: "search",
       class: "filter",
       "aria-label": "Filter",
       value: text,
-      on: { input: () => this.refilter() },
+      on: { input: typed },
     });
 
     this.search.placeholder = "Path, route, consumer, reason, ID …";
     this.filters = h(
       "div",
       { class: "filters" },
-      period &&
-        h("a", { class: "button", href: href("live", text), title: "Show all times" }, `${periodText(period)} ✕`),
+      period && allTimes,
       this.search,
-      choice("Status", statuses, "", (status) => this.refilter(status)),
+      choice("Status", statuses, this.status, chooseStatus),
       this.pause,
     );
 

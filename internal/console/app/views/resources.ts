@@ -1,18 +1,22 @@
 import { mayWrite, mayWriteKind } from "../shared/access.ts";
+import { parameter, setParameter } from "../shared/address.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { type Child, fill, h, href, link } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
 import { type Kind, keyOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
 import { scope } from "../shared/scope.ts";
-import { documents, list, pageSize } from "../shared/store.ts";
 import { head, type View } from "../shared/view.ts";
 import { type Column, columnsOf } from "./columns.ts";
+import { addDocuments, type Listing, loadListing } from "./listing.ts";
 import { ListStatus } from "./liststatus.ts";
 
 /** Lists the resources of a kind. For documents, the path names the collection. */
 export function resources(kind: Kind, path: string[]): View {
   let all: Resource[] = [];
+  let complete = true;
+  /** The load that is under way, if any. */
+  let loading: AbortController | undefined;
   let columns: Column[] = [];
   const state = h("p", { class: "live-state", role: "status" }, "Loading …");
   const headerRow = h("div", { "aria-hidden": "true" });
@@ -28,6 +32,10 @@ export function resources(kind: Kind, path: string[]): View {
     },
     open: (resource) => {
       location.hash = href(kind.name, ...keyOf(kind, resource));
+    },
+    // A filter with few matches keeps the end in view, so it searches the whole collection.
+    more: () => {
+      if (!complete && !loading) void load((signal) => addDocuments(path, all, signal));
     },
   });
 
@@ -48,10 +56,13 @@ export function resources(kind: Kind, path: string[]): View {
     });
 
     rows.setList(matching);
-    const allText = count(all.length, kind.name, kind.plural);
-    fill(total, matching.length === all.length ? allText : `${matching.length.toLocaleString("en")} of ${allText}`);
+    const allText = (complete ? "" : "at least ") + count(all.length, kind.name, kind.plural);
+    const matchCount = matching.length.toLocaleString("en");
+    fill(total, matching.length === all.length ? title(allText) : `${matchCount} of ${allText}`);
+
     const where = scope() && kind.keys.length === 2 ? ` in ${scope()}` : "";
-    fill(state, all.length ? !matching.length && "No matches." : `There are no ${kind.plural}${where} yet.`);
+    const noMatches = complete ? "No matches." : "Searching …";
+    fill(state, all.length ? !matching.length && noMatches : `There are no ${kind.plural}${where} yet.`);
     if (!all.length && kind.name === "route" && mayWrite())
       state.append(h("br"), link(["overview", "start"], "Add an upstream or import a file"));
   };
@@ -61,27 +72,50 @@ export function resources(kind: Kind, path: string[]): View {
     class: "filter",
     placeholder: "Filter",
     "aria-label": "Filter",
-    on: { input: applyFilter },
+    value: parameter("filter"),
+    on: {
+      input: () => {
+        setParameter("filter", search.value);
+        applyFilter();
+      },
+    },
   });
 
-  const load = async () => {
-    all = path.length > 1 ? await everyDocument(path) : await list(kind);
-    columns = columnsOf(kind, all, status.columns);
-    fill(headerRow, all.length > 0 && grid(columns, (column) => column.label, "list-head"));
-    applyFilter();
-    status.reload();
+  const load = async (read: (signal: AbortSignal) => Promise<Listing>) => {
+    loading?.abort();
+    loading = new AbortController();
+    const { signal } = loading;
+
+    try {
+      const listing = await read(signal);
+      if (signal.aborted) return;
+
+      ({ all, complete } = listing);
+      loading = undefined;
+      columns = columnsOf(kind, all, status.columns);
+      for (const [resource, element] of rows.visible) fill(element, ...row(resource).children);
+      fill(headerRow, all.length > 0 && grid(columns, (column) => column.label, "list-head"));
+      applyFilter();
+      status.reload();
+    } catch (error) {
+      if (signal.aborted) return;
+      loading = undefined;
+      fill(state, (error as Error).message);
+    }
   };
 
-  const refresh = () => void load().catch((error: Error) => fill(state, error.message));
+  const refresh = () => void load((signal) => loadListing(kind, path, signal));
   const unsubscribe = onReconnect(refresh);
   refresh();
   const create = link([kind.name, "+", ...(kind.keys.length === 3 ? path : [])], `New ${kind.name}`);
   create.className = "button primary";
+  const importLink = kind.name === "route" && h("a", { class: "button", href: href("overview", "start") }, "Import");
+  const actions = mayWriteKind(kind.name) ? [importLink, create] : [];
 
   const element = h(
     "div",
     { class: "view list" },
-    head(path.length > 1 ? `Documents of ${path[1]}` : title(kind.plural), total, mayWriteKind(kind.name) && create),
+    head(path.length > 1 ? `Documents of ${path[1]}` : title(kind.plural), total, ...actions),
     h("p", { class: "help" }, kind.help),
     h("div", { class: "filters" }, search, status.element),
     h("div", { class: "live-list" }, headerRow, rows.element, state),
@@ -89,23 +123,12 @@ export function resources(kind: Kind, path: string[]): View {
 
   const close = () => {
     unsubscribe();
+    loading?.abort();
     rows.close();
     status.close();
   };
 
   return { title: title(kind.plural), element, close };
-}
-
-/** Loads the documents of a collection page by page, up to 10,000. */
-async function everyDocument(path: string[]): Promise<Resource[]> {
-  const all: Resource[] = [];
-  for (let lastPageLength = pageSize; lastPageLength === pageSize && all.length < 10_000;) {
-    const page = await documents(path, all.length);
-    all.push(...page);
-    lastPageLength = page.length;
-  }
-
-  return all;
 }
 
 /** Replaces only the cells that differ, so that a click or a tooltip on the others is not lost. */

@@ -5,6 +5,7 @@ import { fail } from "../shared/notice.ts";
 import { type Field, type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
 import { everything } from "../shared/store.ts";
+import { servicesOf } from "../shared/use.ts";
 
 interface SearchEntry {
   path: string[];
@@ -117,8 +118,11 @@ function describe(kind: Kind, resource: Resource): SearchEntry {
     (field) => !field.quiet && !kind.keys.includes(field.name) && isText(field) && !field.default,
   );
 
-  const text = searchable
-    .map((field) => [resource[field.name]].flat().filter(Boolean).join(" "))
+  const values = searchable.map((field) => resource[field.name]);
+  if (resource.split) values.push(servicesOf(resource));
+
+  const text = values
+    .map((value) => [value].flat().filter(Boolean).join(" "))
     .filter(Boolean)
     .join(" · ");
 
