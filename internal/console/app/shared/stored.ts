@@ -1,7 +1,11 @@
 import { ended } from "./filter.ts";
 import { amount } from "./format.ts";
 import { type Failures, type Query, stats } from "./metrics.ts";
+import { poll } from "./poll.ts";
 import type { Seen } from "./stream.ts";
+
+/** Milliseconds between checks of which nodes respond. */
+const pollInterval = 5000;
 
 /** Identifies a request, which can be both stored and streamed. Its time has nanoseconds. */
 function keyOf(seen: Seen): string {
@@ -16,10 +20,20 @@ export class StoredFailures {
   private query: Query = {};
   private requestId: string | undefined;
   private loading = new AbortController();
+  /** The nodes whose failures the list lacks. It is undefined if the last load has failed. */
+  private missing: string | undefined = "";
+  private readonly closed = new AbortController();
   private readonly loaded: () => void;
 
   constructor(loaded: () => void) {
     this.loaded = loaded;
+    poll(pollInterval, this.closed.signal, () => this.checkNodes());
+  }
+
+  /** Reloads if a node has stopped responding, or is back. */
+  private async checkNodes() {
+    const { missing } = await stats<Failures>("failures", { ...this.query, limit: "1" }, this.closed.signal);
+    if (missing.join() !== this.missing) await this.reload();
   }
 
   /** Loads the failures of a query, unless it is the current one. They include the request with the ID, if any. */
@@ -43,6 +57,7 @@ export class StoredFailures {
         events.push(...byId.events);
       }
       this.events = new Map(events.map((seen) => [keyOf(seen), seen]));
+      this.missing = missing.join();
 
       this.note = [
         "From before the console was opened, only failed requests are listed.",
@@ -52,6 +67,8 @@ export class StoredFailures {
         .filter(Boolean)
         .join(" ");
     } catch (error) {
+      if (signal.aborted) return;
+      this.missing = undefined;
       this.note = `Earlier failed requests cannot be loaded. ${(error as Error).message}`;
     }
 
@@ -73,6 +90,7 @@ export class StoredFailures {
   }
 
   close() {
+    this.closed.abort();
     this.loading.abort();
   }
 }

@@ -116,7 +116,8 @@ function nodeRow(member: Member): HTMLElement {
   const storageFault = member.storage && member.storage !== "ok" && member.storage;
   const fault = member.apart || member.problem || storageFault;
   const running = member.exiting ? "shutting down" : "healthy";
-  const state = !member.reachable && !member.self ? "unreachable" : fault || running;
+  const responds = member.reachable || member.self;
+  const state = responds ? fault || running : "unreachable";
 
   return h(
     "tr",
@@ -124,8 +125,8 @@ function nodeRow(member: Member): HTMLElement {
     h("th", { scope: "row" }, member.name || member.id, member.self && h("span", { class: "tag" }, "this node")),
     h("td", {}, member.leader ? "leader" : member.role),
     h("td", { class: state !== "healthy" && "bad" }, state === "healthy" ? badge("Healthy", "good") : state),
-    h("td", { class: "number" }, member.lag),
-    h("td", { class: "number" }, member.applied),
+    h("td", { class: "number" }, responds ? member.lag : "–"),
+    h("td", { class: "number" }, responds ? member.applied : "–"),
     h("td", { class: "number" }, member.lastContact ? took(member.lastContact) : "–"),
     h("td", {}, member.version),
     h("td", {}, member.address || "–"),

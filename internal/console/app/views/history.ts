@@ -2,26 +2,29 @@ import { data } from "../shared/api.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { fill, h, link } from "../shared/dom.ts";
 import { ago, date } from "../shared/format.ts";
+import { poll } from "../shared/poll.ts";
 import { Rows } from "../shared/rows.ts";
 import { scope } from "../shared/scope.ts";
 import { head, type View } from "../shared/view.ts";
-import { author, changePanel, type Transaction, what } from "./transaction.ts";
+import { author, changePanel, historyFilter, type Transaction, what } from "./transaction.ts";
 
 const pageSize = 200;
+/** Milliseconds between checks for new changes. */
+const pollInterval = 3000;
 
 /** History lists who changed what. The path may name a resource to filter by, or the index of a change to open. */
 export function history(path: string[]): View {
   const index = Number(path[0]);
   const [kind, ...key] = index ? [] : path;
-  const namespace = key.length > 1 ? key[0] : !kind && scope();
-  const name = key.slice(key.length > 1 ? 1 : 0).join("/"); // a document's name includes its collection
+  const filter: Record<string, string> = kind ? historyFilter(kind, key) : { namespace: scope() };
+  const { name } = filter;
+  const closed = new AbortController();
 
-  const query = new URLSearchParams({
-    limit: String(pageSize),
-    ...(kind && { kind }),
-    ...(name && { name }),
-    ...(namespace && { namespace }),
-  });
+  const read = (limit: number, before?: number) => {
+    const query = new URLSearchParams({ ...filter, limit: String(limit) });
+    if (before) query.set("before", String(before));
+    return data<Transaction[]>(`history?${query}`);
+  };
 
   let all: Transaction[] = [];
   const state = h("p", { class: "live-state", role: "status" }, "Loading …");
@@ -36,8 +39,7 @@ export function history(path: string[]): View {
     const listAtStart = all;
 
     try {
-      if (all.length) query.set("before", String(all.at(-1)!.index));
-      const next = await data<Transaction[]>(`history?${query}`);
+      const next = await read(pageSize, all.at(-1)?.index);
       if (listAtStart !== all) return; // the list was reloaded in the meantime
 
       all.push(...next);
@@ -71,10 +73,29 @@ export function history(path: string[]): View {
     all = [];
     loading = false;
     complete = false;
-    query.delete("before");
     rows.element.scrollTop = 0;
     void loadMore();
   };
+
+  /** Adds the changes that were made since the list was loaded, without moving a scrolled list. */
+  const addNewer = async () => {
+    const listAtStart = all;
+    const known = all[0]?.index ?? 0;
+    const [newest] = await read(1);
+    if (!newest || newest.index <= known) return;
+
+    const newer = (await read(pageSize)).filter((transaction) => transaction.index > known);
+    if (listAtStart !== all) return;
+    if (!known || newer.length === pageSize) return reload(); // the page does not reach the known changes
+
+    all.unshift(...newer);
+    rows.set(all.length, (i) => listAtStart[i]!, newer.length);
+  };
+
+  poll(pollInterval, closed.signal, () => {
+    for (const [transaction, element] of rows.visible) fill(element.querySelector("time")!, ago(transaction.time));
+    return addNewer();
+  });
 
   void loadMore();
   if (index) open(index);
@@ -104,6 +125,7 @@ export function history(path: string[]): View {
 
   const close = () => {
     unsubscribe();
+    closed.abort();
     rows.close();
   };
   return { title: "History", element, close };

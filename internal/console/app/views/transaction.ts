@@ -1,6 +1,7 @@
 import { differences, type Result } from "../forms/difference.ts";
 import { mayWriteKind } from "../shared/access.ts";
-import { ApiError, exactData, withWarnings } from "../shared/api.ts";
+import { actionButton } from "../shared/action.ts";
+import { ApiError, data, exactData, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, link } from "../shared/dom.ts";
 import { count, date } from "../shared/format.ts";
 import { tell, warningLines } from "../shared/notice.ts";
@@ -58,6 +59,27 @@ function canaryEvent({ canary }: Transaction): string {
   return `canary ${canary.action}${where}: ${canary.detail}`;
 }
 
+/** The query parameters that select the changes of a resource, or of a kind if the key is empty. */
+export function historyFilter(kind: string, key: string[]): Record<string, string> {
+  if (key.length < 2) return { kind, name: key[0] ?? "" };
+  return { kind, namespace: key[0]!, name: key.slice(1).join("/") }; // a document's name includes its collection
+}
+
+/** The index of the change that has reverted a transaction, unless that one was reverted in turn. */
+async function revertOf(transaction: Transaction): Promise<number | undefined> {
+  const [first] = changesOf(transaction);
+  if (!first) return undefined;
+
+  const query = new URLSearchParams({ ...historyFilter(first.kind, pathOf(first.kind, first.key)), limit: "200" });
+  const newestFirst = await data<Transaction[]>(`history?${query}`);
+  const revertedBy = new Map<number, number>();
+  for (const { index, reverts } of newestFirst) {
+    if (reverts && !revertedBy.has(index)) revertedBy.set(reverts, index);
+  }
+
+  return revertedBy.get(transaction.index);
+}
+
 /** Fills a panel with the diff of a transaction and a button that reverts it, and shows the panel. */
 export async function changePanel(
   index: number,
@@ -71,10 +93,9 @@ export async function changePanel(
     reverted();
   };
 
-  const content = await exactData<Transaction>(`history/${index}`).then(
-    (transaction) => details(transaction, closeAndReport),
-    (error: Error) => [h("p", { class: "bad" }, error.message)],
-  );
+  const content = await exactData<Transaction>(`history/${index}`)
+    .then(async (transaction) => details(transaction, await revertOf(transaction), closeAndReport))
+    .catch((error: Error) => [h("p", { class: "bad" }, error.message)]);
 
   if (panel.dataset.shows !== String(index)) return; // another one was selected meanwhile
 
@@ -87,10 +108,12 @@ export async function changePanel(
   panel.hidden = false;
 }
 
-function details(transaction: Transaction, reverted: () => void): Child[] {
+function details(transaction: Transaction, revertedBy: number | undefined, reverted: () => void): Child[] {
   const changes = changesOf(transaction);
   const revert = h("section", { class: "revert", tabindex: -1 });
-  revert.append(button("Revert …", () => void previewRevert(transaction.index, revert, reverted)));
+  revert.append(actionButton("Revert …", () => previewRevert(transaction.index, revert, reverted)));
+  const mayRevert =
+    changes.length > 0 && changes.every(({ kind, key }) => mayWriteKind(kind, key.namespace ?? key.name));
 
   return [
     h(
@@ -107,7 +130,9 @@ function details(transaction: Transaction, reverted: () => void): Child[] {
     ),
     transaction.canary && h("p", {}, title(canaryEvent(transaction))),
     transaction.canary && h("p", { class: "links" }, link(["candidate"], "Open Rollouts")),
-    changes.length > 0 && changes.every(({ kind, key }) => mayWriteKind(kind, key.namespace ?? key.name)) && revert,
+    revertedBy
+      ? h("p", {}, "Reverted by ", link(["history", String(revertedBy)], `change ${revertedBy}`), ".")
+      : mayRevert && revert,
     ...changeList(changes),
   ];
 }
@@ -163,11 +188,11 @@ async function previewRevert(
   const failed = (error: Error) =>
     show(
       h("p", { class: "bad", role: "alert" }, error.message),
-      button("Try again", () => void previewRevert(index, section, reverted)),
+      actionButton("Try again", () => previewRevert(index, section, reverted)),
     );
 
   const choice = (label: string, chosen: Record<string, string>) =>
-    button(label, () => void previewRevert(index, section, reverted, { ...choices, ...chosen }));
+    actionButton(label, () => previewRevert(index, section, reverted, { ...choices, ...chosen }));
 
   const refused = (error: Error) => {
     const fields = error instanceof ApiError ? error.fields : [];
@@ -206,7 +231,7 @@ async function previewRevert(
           ...changeList(results),
           ...drops.map((values) => h("p", {}, `Drops from dgate/storage: ${values}.`)),
           ...warningLines(warnings),
-          button("Revert", () => void run(), { class: "primary" }),
+          actionButton("Revert", run, { class: "primary" }),
         ),
       ),
     refused,
