@@ -1,10 +1,11 @@
 import { differences, type Result } from "../forms/difference.ts";
 import { mayWrite } from "../shared/access.ts";
+import { actionButton } from "../shared/action.ts";
 import { data, exactData, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
 import { ownedByKubernetes, promotionNote } from "../shared/kubernetes.ts";
-import { fail, tell } from "../shared/notice.ts";
+import { tell } from "../shared/notice.ts";
 import { title } from "../shared/registry.ts";
 import { GroupCharts } from "./charts.ts";
 import { askForCanary, confirmPromotion } from "./dialogs.ts";
@@ -37,13 +38,13 @@ export class Board {
   private readonly charts = new GroupCharts();
   private readonly results = h("div", { class: "candidate-cards" });
   private readonly diff = h("div", { class: "diff" }, h("p", { class: "muted" }, "Loading …"));
-  private readonly refresh: () => void;
+  private readonly refresh: () => Promise<void>;
   private report: Report;
   private diffRequested = false;
   /** The changed resources that Kubernetes owns. */
   private kubernetesOwned: string[] = [];
 
-  constructor(report: Report, refresh: () => void) {
+  constructor(report: Report, refresh: () => Promise<void>) {
     this.report = report;
     this.refresh = refresh;
 
@@ -89,8 +90,8 @@ export class Board {
     const editLink =
       draft && h("a", { class: active ? "button" : "button primary", href: draft.address }, "Continue editing");
 
-    const endWith = (text: string) => () => void this.send("DELETE", "candidate", text).catch(fail);
-    if (!active) return [editLink, button("Dismiss", endWith("The candidate was dismissed."))];
+    const endWith = (text: string) => () => this.send("DELETE", "candidate", text);
+    if (!active) return [editLink, actionButton("Dismiss", endWith("The candidate was dismissed."))];
 
     const isRehearsal = report.mode === "rehearsal";
     const start = (query: string) =>
@@ -102,11 +103,11 @@ export class Board {
       );
     return [
       editLink,
-      button("Abort", endWith("The candidate was aborted."), { class: tone === "bad" && "primary" }),
+      actionButton("Abort", endWith("The candidate was aborted."), { class: tone === "bad" && "primary" }),
       button(isRehearsal ? "Start canary …" : "Adjust …", () => askForCanary(start, this.report), {
         class: isRehearsal && tone !== "bad" && tone !== "muted" && "primary",
       }),
-      button(tone === "good" ? "Promote" : "Promote …", () => void this.promote(tone).catch(fail), {
+      actionButton(tone === "good" ? "Promote" : "Promote …", () => this.promote(tone), {
         class: !isRehearsal && !report.schedule && tone === "good" && "primary",
       }),
     ];
@@ -125,7 +126,7 @@ export class Board {
     const url = `${path}?id=${this.report.id}${query && "&"}${query}`;
     const { warnings } = await withWarnings<object>(url, { method });
     tell(success, warnings);
-    this.refresh();
+    await this.refresh();
   }
 
   private async loadDiff() {

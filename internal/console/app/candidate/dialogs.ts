@@ -1,3 +1,4 @@
+import { ApiError } from "../shared/api.ts";
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { duration } from "../shared/format.ts";
 import { title } from "../shared/registry.ts";
@@ -11,10 +12,14 @@ function openDialog(heading: string, action: string, tone: string, run: () => Pr
   const submit = (e: Event) => {
     e.preventDefault();
     confirmButton.disabled = true;
+    dialog.querySelector("[aria-invalid]")?.removeAttribute("aria-invalid");
     void run()
       .then(
         () => dialog.close(),
-        (error: Error) => fill(problem, error.message),
+        (error: Error) => {
+          fill(problem, explain(error, dialog));
+          problem.scrollIntoView({ block: "nearest" }); // on a phone, the dialog scrolls
+        },
       )
       .finally(() => {
         confirmButton.disabled = false;
@@ -35,6 +40,18 @@ function openDialog(heading: string, action: string, tone: string, run: () => Pr
 
   document.body.append(dialog);
   dialog.showModal();
+  return dialog;
+}
+
+/** Words an error. If it is about an input of the dialog, it marks that input and calls it by its label. */
+function explain(error: Error, dialog: HTMLElement): string {
+  const [invalid] = error instanceof ApiError ? error.fields : [];
+  const input = [...dialog.querySelectorAll("input")].find(({ name }) => name === invalid?.field);
+  if (!invalid || !input) return error.message;
+
+  input.ariaInvalid = "true";
+  input.focus();
+  return `“${input.labels![0]!.textContent}” ${invalid.problem}.`;
 }
 
 function evidence({ tone, text, detail }: Verdict): HTMLElement {
@@ -51,6 +68,24 @@ export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknow
     evidence(verdict),
     note || h("p", {}, "All clients get the change at once, and it is not rolled back automatically."),
   );
+}
+
+/** Asks whether to take an action that ends a canary, and resolves to the choice. */
+export function confirmEnding(action: string, canary: Child[]): Promise<boolean> {
+  let confirmed = false;
+  const confirm = async () => {
+    confirmed = true;
+  };
+
+  const dialog = openDialog(
+    "End the running canary?",
+    `${action} anyway`,
+    "danger",
+    confirm,
+    h("div", { class: "evidence is-warn" }, ...canary),
+    h("p", {}, "Your change ends it, and none of its changes go live."),
+  );
+  return new Promise((resolve) => dialog.addEventListener("close", () => resolve(confirmed)));
 }
 
 /**

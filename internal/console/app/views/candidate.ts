@@ -29,7 +29,7 @@ export function candidate(): View {
 
   const draw = (report: Report) => {
     if (!boards.has(report.id)) {
-      boards.set(report.id, new Board(report, () => void poll()));
+      boards.set(report.id, new Board(report, poll));
       list.prepend(boards.get(report.id)!.element);
     }
     boards.get(report.id)!.draw(report);

@@ -1,15 +1,17 @@
 import { askForCanary } from "../candidate/dialogs.ts";
 import { triedDrafts } from "../candidate/drafts.ts";
+import { mayEndCanary } from "../candidate/running.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
 import { finishCreating } from "../forms/references.ts";
 import { asChosen, same, written } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
+import { actionButton } from "../shared/action.ts";
 import { ApiError, api, exactData, type FieldError, request, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
-import { fail, tell } from "../shared/notice.ts";
+import { tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
 /** Milliseconds without typing before the server is asked to validate the form. */
@@ -39,7 +41,7 @@ export class Editor {
   private readonly preview: Preview;
   private readonly problems = h("div", { class: "problems bad", role: "alert" });
   private readonly save: HTMLButtonElement;
-  private readonly rehearse = button("Rehearse", () => void this.startCandidate("rehearse=60s").catch(fail));
+  private readonly rehearse = actionButton("Rehearse", () => this.startCandidate("rehearse=60s"));
   private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
   private readonly discard = button("Discard", () => this.replace(this.stored), {
     class: "quiet discard",
@@ -304,6 +306,11 @@ export class Editor {
     this.cancelCheck();
 
     try {
+      if (!(await mayEndCanary("Save", this.kind, keyOf(this.kind, { namespace: "default", ...this.form.value() })))) {
+        this.saving = false;
+        return this.changed();
+      }
+
       const typed = this.form.value();
       const operation = this.operation();
       const { put } = operation;

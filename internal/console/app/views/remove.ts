@@ -1,3 +1,4 @@
+import { actionButton } from "../shared/action.ts";
 import { button, fill, h, href } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
 import { tell, warningLines } from "../shared/notice.ts";
@@ -10,7 +11,7 @@ import { deleteCommand } from "../forms/command.ts";
 export async function remove(kind: Kind, resource: Resource, deleted: () => void) {
   const body = h("div", {}, h("p", { class: "muted" }, "Looking for dependent resources …"));
   const problem = h("p", { class: "bad", role: "alert" });
-  const deleteButton = button("Delete", () => void run(), { class: "danger", disabled: true });
+  const deleteButton = actionButton("Delete", () => run(), { class: "danger", disabled: true });
 
   const dialog = h(
     "dialog",

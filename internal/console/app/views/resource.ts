@@ -1,10 +1,12 @@
+import { canaryNote, mayEndCanary } from "../candidate/running.ts";
 import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
 import { home, mayWriteKind } from "../shared/access.ts";
+import { actionButton } from "../shared/action.ts";
 import { api, exactData } from "../shared/api.ts";
 import type { Card } from "../shared/card.ts";
 import { onReconnect } from "../shared/connection.ts";
-import { button, type Child, fill, h, href, link } from "../shared/dom.ts";
+import { type Child, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
 import { kubernetesNote } from "../shared/kubernetes.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
@@ -18,14 +20,20 @@ export function resource(kind: Kind, path: string[]): View {
   const heading = isNew ? `New ${kind.name}` : path.at(-1)!;
   const element = h("div", { class: "view" }, head(heading));
   const cardContainer = h("div", { class: "cards" });
+  const noteContainer = h("div");
   let editor: Editor | undefined;
   let cards: Card[] = [];
+  let note: Card | undefined;
   let closed = false;
 
   const showCards = () => {
     for (const card of cards) card.close();
     cards = !closed && editor?.exists ? relations(kind, editor.stored) : [];
     fill(cardContainer, ...cards.map((card) => card.element));
+
+    note?.close();
+    note = closed || isNew ? undefined : canaryNote(kind, path);
+    fill(noteContainer, note?.element);
   };
 
   const edit = (stored: Resource, draft?: Draft) => {
@@ -44,6 +52,7 @@ export function resource(kind: Kind, path: string[]): View {
       breadcrumbs(kind, stored),
       editor.exists ? header(kind, stored, deleted) : headOf(kind.name, `New ${kind.name}`),
       kubernetesNote(stored),
+      noteContainer,
       cardContainer,
       editor.element,
     );
@@ -52,9 +61,10 @@ export function resource(kind: Kind, path: string[]): View {
   const load = () =>
     exactData<Resource>(api(kind.name, ...path)).then(
       (stored) => editor ?? edit(stored),
-      (error: Error) => editor ?? fill(element, head(heading), empty(error.message)),
+      (error: Error) => editor ?? fill(element, head(heading), noteContainer, empty(error.message)),
     );
 
+  showCards(); // a canary may be creating a resource that does not exist yet
   if (isNew) edit(prefilled(kind, path.slice(1)));
   else void load();
   const unsubscribe = onReconnect(() => editor ?? load());
@@ -113,6 +123,10 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
   const owner = stored.project ? `in project ${stored.project}, ` : "";
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
 
+  const confirmDeletion = async () => {
+    if (await mayEndCanary("Delete", kind, key)) await remove(kind, stored, deleted);
+  };
+
   return headOf(
     kind.name,
     nameOf(kind, stored),
@@ -121,6 +135,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
     ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
     kind.name === "collection" && action(["document", ...key], "Documents"),
     action(["history", kind.name, ...key], "History"),
-    mayWriteKind(kind.name, key[0]) && button("Delete", () => void remove(kind, stored, deleted)),
+    mayWriteKind(kind.name, key[0]) && actionButton("Delete", confirmDeletion),
   );
 }
