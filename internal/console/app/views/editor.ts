@@ -1,5 +1,6 @@
 import { askForCanary } from "../candidate/dialogs.ts";
 import { draftsSettled, triedDrafts } from "../candidate/drafts.ts";
+import { mayEndCanary } from "../candidate/running.ts";
 import { startCandidate } from "../candidate/start.ts";
 import { type Kept, keepable } from "../drafts/kept.ts";
 import { showText, withText } from "../forms/bearer.ts";
@@ -8,10 +9,11 @@ import { Form, mistakeOf } from "../forms/form.ts";
 import { finishCreating } from "../forms/references.ts";
 import { asChosen, same, written } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
+import { actionButton } from "../shared/action.ts";
 import { ApiError, api, exactData, type FieldError, type Finding } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
-import { fail, tell } from "../shared/notice.ts";
+import { tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
 /** Milliseconds without typing before the server is asked to validate the form. */
@@ -61,7 +63,7 @@ export class Editor {
   private readonly preview: Preview;
   private readonly problems = h("div", { class: "problems bad", role: "alert" });
   private readonly save: HTMLButtonElement;
-  private readonly rehearse = button("Rehearse", () => void this.startCandidate("rehearse=60s").catch(fail));
+  private readonly rehearse = actionButton("Rehearse", () => this.startCandidate("rehearse=60s"));
   private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
   private readonly discard = button("Discard", () => this.discardEdits(), {
     class: "quiet discard",
@@ -405,7 +407,9 @@ export class Editor {
     this.cancelCheck();
 
     try {
-      await this.send();
+      const key = keyOf(this.kind, { namespace: "default", ...this.form.value() });
+      if (await mayEndCanary("Save", this.kind, key)) await this.send();
+      else this.changed();
     } catch (error) {
       await this.handleError(error);
     }

@@ -1,13 +1,15 @@
 import { draftsSettled } from "../candidate/drafts.ts";
+import { canaryNote, mayEndCanary } from "../candidate/running.ts";
 import { type Kept, restore } from "../drafts/kept.ts";
 import { noteCursor } from "../forms/cursor.ts";
 import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
 import { home, mayWriteKind } from "../shared/access.ts";
+import { actionButton } from "../shared/action.ts";
 import { type ApiError, api, exactData } from "../shared/api.ts";
 import type { Card } from "../shared/card.ts";
 import { onReconnect } from "../shared/connection.ts";
-import { button, type Child, fill, h, href, link } from "../shared/dom.ts";
+import { type Child, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
 import { kubernetesNote } from "../shared/kubernetes.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
@@ -24,8 +26,10 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
   const heading = isNew ? `New ${kind.name}` : path.at(-1)!;
   const element = h("div", { class: "view" }, head(heading));
   const cardContainer = h("div", { class: "cards" });
+  const noteContainer = h("div");
   let editor: Editor | undefined;
   let cards: Card[] = [];
+  let note: Card | undefined;
   let closed = false;
   let pending = kept;
 
@@ -41,6 +45,10 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
     for (const card of cards) card.close();
     cards = !closed && editor?.exists ? relations(kind, editor.stored) : [];
     fill(cardContainer, ...cards.map((card) => card.element));
+
+    note?.close();
+    note = closed || isNew ? undefined : canaryNote(kind, path);
+    fill(noteContainer, note?.element);
   };
 
   const show = (next: Editor) => {
@@ -62,6 +70,7 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
       breadcrumbs(kind, stored),
       editor.exists ? header(kind, stored, deleted) : headOf(kind.name, `New ${kind.name}`),
       kubernetesNote(stored),
+      noteContainer,
       cardContainer,
       editor.element,
     );
@@ -82,7 +91,7 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
   const loadFailed = (error: ApiError) => {
     // A draft outlasts its resource.
     if (kept && error.status === 404) begin(Object.fromEntries(kind.keys.map((name, i) => [name, path[i]])));
-    else fill(element, head(heading), empty(error.message));
+    else fill(element, head(heading), noteContainer, empty(error.message));
   };
 
   const load = () =>
@@ -91,6 +100,7 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
       (error: ApiError) => editor ?? loadFailed(error),
     );
 
+  showCards(); // a canary may be creating a resource that does not exist yet
   if (isNew) begin(prefilled(kind, path.slice(1)));
   else void load();
   const unsubscribe = onReconnect(() => editor ?? load());
@@ -154,6 +164,10 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
   const owner = stored.project ? `in project ${stored.project}, ` : "";
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
 
+  const confirmDeletion = async () => {
+    if (await mayEndCanary("Delete", kind, key)) await remove(kind, stored, deleted);
+  };
+
   return headOf(
     kind.name,
     nameOf(kind, stored),
@@ -162,6 +176,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
     ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
     kind.name === "collection" && action(["document", ...key], "Documents"),
     action(["history", kind.name, ...key], "History"),
-    mayWriteKind(kind.name, key[0]) && button("Delete", () => void remove(kind, stored, deleted)),
+    mayWriteKind(kind.name, key[0]) && actionButton("Delete", confirmDeletion),
   );
 }
