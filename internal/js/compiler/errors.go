@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/evanw/esbuild/pkg/api"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // Kind classifies an [Error].
@@ -133,9 +135,10 @@ func atEndOfFile(message string) string {
 func (b *bundler) clampPosition(name string, l *api.Location) (line, column int) {
 	lines := strings.Split(string(b.byName[name].Code), "\n")
 	if l.Line > len(lines) {
-		return len(lines), len(lines[len(lines)-1]) + 1
+		last := lines[len(lines)-1]
+		return len(lines), sourcemap.Column(last, len(last))
 	}
-	return l.Line, l.Column + 1
+	return l.Line, sourcemap.Column(l.LineText, l.Column)
 }
 
 // These patterns extract the position from a goja error message and the reason from a regexp2 error message.

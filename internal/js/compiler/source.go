@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"path"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
@@ -112,7 +111,7 @@ func (s Source) errorAt(kind Kind, offset int, msg string) *Error {
 		Kind:    kind,
 		File:    s.File(),
 		Line:    bytes.Count(before, []byte("\n")) + 1,
-		Column:  utf8.RuneCount(line) + 1,
+		Column:  sourcemap.Column(string(line), len(line)),
 		Message: msg,
 	}
 	s.applySourceMap(e)

@@ -138,10 +138,11 @@ func (b *bundler) transform(path string, source api.OnLoadResult, tsconfig strin
 
 // position returns the line and column of an error in the original file, counted from 1.
 func (b *bundler) position(l *api.Location) (line, column int) {
+	ownColumn := sourcemap.Column(l.LineText, l.Column)
 	if m, ok := b.sourceMaps.Load(filepath.Join(b.dir, l.File)); ok {
-		_, line, column, _ = m.(*sourcemap.Map).Find(l.Line, l.Column+1)
+		_, line, column, _ = m.(*sourcemap.Map).Find(l.Line, ownColumn)
 	}
-	return cmp.Or(line, l.Line), cmp.Or(column, l.Column+1)
+	return cmp.Or(line, l.Line), cmp.Or(column, ownColumn)
 }
 
 // configurableFile matches the names of files that a tsconfig.json can affect.
