@@ -68,6 +68,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"partial":        {"boolean", "Report usage even if it lacks counts, such as those of a node that is down."},
 	"period":         {"string", "current (default), previous, or a month such as 2026-12."},
 	"prefix":         {"string", "Only documents whose id begins with this."},
+	"references":     {"boolean", "Add to each resource the list references: what it refers to, as kind/name."},
 	"rehearse":       {"string", "Duration of a rehearsal, such as 60s."},
 	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"service":        {"string", "Only this service."},

@@ -475,6 +475,9 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	if kind.Name == "key" {
 		filters += " consumer"
 	}
+	if kind.Scope != resource.InCollection {
+		filters += " references"
+	}
 
 	all["GET "+addr.base] = operation{
 		id:         "list" + schemas.PascalCase(kind.Plural),

@@ -1,9 +1,12 @@
 package adminext
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -90,6 +93,11 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 	consumers, filtersByConsumer := c.r.URL.Query()["consumer"]
 	filtersByConsumer = filtersByConsumer && c.kind.Name == "key"
 
+	marshal := marshalRecord
+	if c.r.URL.Query().Get("references") == "true" {
+		marshal = marshalWithReferences
+	}
+
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
 		c.responseIndex = r.Index()
@@ -108,7 +116,7 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 				continue
 			}
 
-			encoded, err := marshalRecord(record)
+			encoded, err := marshal(record)
 			if err != nil {
 				return err
 			}
@@ -138,6 +146,29 @@ func marshalRecord(record state.Record) (json.RawMessage, error) {
 		return nil, err
 	}
 	return resource.Marshal(obj)
+}
+
+// marshalWithReferences is like [marshalRecord], and adds the member "references": the resources that cannot be deleted
+// while this one exists, each as "kind/name".
+func marshalWithReferences(record state.Record) (json.RawMessage, error) {
+	obj, err := record.Object()
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := resource.Marshal(obj)
+	if err != nil {
+		return nil, err
+	}
+
+	targets := []string{}
+	for _, ref := range obj.References() {
+		targets = append(targets, ref.Target.Kind+"/"+ref.Target.Name)
+	}
+	slices.Sort(targets)
+	list, err := json.Marshal(slices.Compact(targets))
+
+	withoutBrace := bytes.TrimSuffix(encoded, []byte("}"))
+	return fmt.Appendf(nil, `%s,"references":%s}`, withoutBrace, list), err
 }
 
 // putResource stores obj if the request's preconditions hold. The caller must have filled in the default namespace.

@@ -3,7 +3,7 @@ import { type Child, h, href } from "../shared/dom.ts";
 import { amount } from "../shared/format.ts";
 import { type Kind, keyOf, kindOf, type Resource } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
-import { type Dependent, list, references } from "../shared/store.ts";
+import { type Dependent, referrers } from "../shared/store.ts";
 
 interface Options {
   title: string;
@@ -43,14 +43,8 @@ export function usersCard(
   });
 
   const usersOfKind = async (name: string): Promise<Dependent[]> => {
-    const userKind = kindOf(name)!;
-    return (await list(userKind, String(target.namespace)))
-      .filter(
-        (r) =>
-          (r.namespace ?? r.name) === target.namespace &&
-          references(userKind, r).includes(`${kind.name}/${target.name}`),
-      )
-      .map((resource) => ({ kind: userKind, resource }));
+    const all = await referrers(kindOf(name)!, String(target.namespace));
+    return all.filter(({ targets }) => targets.includes(`${kind.name}/${target.name}`));
   };
 
   let users: Dependent[] = [];

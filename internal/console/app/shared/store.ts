@@ -8,11 +8,16 @@ import { servicesOf, stepModules } from "./use.ts";
 const naturalOrder = new Intl.Collator("en", { numeric: true });
 
 /** The resources of a kind in a namespace, or in all for "*", sorted by name. */
-export async function list(kindOrName: Kind | string, namespace = scope() || "*"): Promise<Resource[]> {
+export async function list(
+  kindOrName: Kind | string,
+  namespace = scope() || "*",
+  { references = false } = {},
+): Promise<Resource[]> {
   const kind = typeof kindOrName === "string" ? kindOf(kindOrName)! : kindOrName;
-  const all = await exactData<Resource[]>(
-    `${api(kind.name)}?namespace=${kind.keys.length > 1 ? encodeURIComponent(namespace) : "*"}`,
-  );
+  const query = new URLSearchParams({ namespace: kind.keys.length > 1 ? namespace : "*" });
+  if (references) query.set("references", "true");
+
+  const all = await exactData<Resource[]>(`${api(kind.name)}?${query}`);
   return all.sort((a, b) => naturalOrder.compare(nameOf(kind, a), nameOf(kind, b)));
 }
 
@@ -36,57 +41,24 @@ export interface Dependent {
   resource: Resource;
 }
 
-/**
- * Finds the resources that depend on one, directly or indirectly. Each comes before those that it needs. It leaves out
- * those that serve others too, so that the server refuses the deletion.
- */
-export async function dependents(kind: Kind, resource: Resource): Promise<Dependent[]> {
-  if (kind.name === "token") return [];
-
-  // For each "kind/name", the resources that refer to it.
-  const users = new Map<string, Dependent[]>();
-  const candidates = listed().filter((other) => other.name !== "namespace");
-  const namespace = String(resource.namespace ?? resource.name);
-  const lists = await Promise.all(candidates.map((other) => list(other, namespace)));
-
-  for (const [i, kind] of candidates.entries()) {
-    for (const resource of lists[i]!) {
-      const user = { kind, resource };
-      for (const target of references(kind, resource)) {
-        if (!users.has(target)) users.set(target, []);
-        users.get(target)!.push(user);
-      }
-    }
-  }
-
-  const found = new Set<Dependent>();
-  const visit = (target: Dependent) => {
-    for (const user of users.get(`${target.kind.name}/${target.resource.name}`) ?? []) {
-      if (found.has(user) || servesOthers(user, kind)) continue;
-      visit(user);
-      found.add(user);
-    }
-  };
-
-  visit({ kind, resource });
-
-  const collections = [...found, { kind, resource }].filter((dependent) => dependent.kind.name === "collection");
-  const contents = await Promise.all(collections.map((dependent) => documentsOf(dependent.resource)));
-  return [...contents.flat(), ...found];
+/** A resource with what it needs according to the server, each as "kind/name". */
+export interface Referrer extends Dependent {
+  targets: string[];
 }
 
-/** Reports whether a token has other namespaces, or a route other services, than the one that is to be deleted. */
-function servesOthers({ kind, resource }: Dependent, deleted: Kind): boolean {
-  if (deleted.name !== "namespace" && deleted.name !== "service") return false;
-
-  const alternatives = references(kind, resource).filter((reference) => reference.startsWith(`${deleted.name}/`));
-  return new Set(alternatives).size > 1;
+/** The resources of a kind that can refer to those of a namespace. */
+export async function referrers(kind: Kind, namespace: string): Promise<Referrer[]> {
+  const all = await list(kind, namespace, { references: true });
+  return all
+    .filter((resource) => kind.name !== "namespace" || resource.name === namespace)
+    .map(({ references, ...resource }) => ({ kind, resource, targets: references as string[] }));
 }
 
 /** How many documents can be deleted with their collection. */
 const maxDocuments = 1000;
 
-async function documentsOf(collection: Resource): Promise<Dependent[]> {
+/** All documents of a collection that is to be deleted. */
+export async function documentsOf(collection: Resource): Promise<Dependent[]> {
   const kind = kindOf("document")!;
   const name = nameOf(kindOf("collection")!, collection);
   const all: Resource[] = [];

@@ -1,8 +1,9 @@
-import { button, fill, h, href } from "../shared/dom.ts";
+import { dependents } from "../shared/dependents.ts";
+import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
 import { tell, warningLines } from "../shared/notice.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
-import { type Dependent, dependents } from "../shared/store.ts";
+import type { Dependent } from "../shared/store.ts";
 import { apply, type Operation } from "../forms/change.ts";
 import { deleteCommand } from "../forms/command.ts";
 
@@ -45,27 +46,9 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
   };
 
   try {
-    const others = kind.keys.length < 3 ? await dependents(kind, resource) : [];
+    const { deleted: others, blocking } = await dependents(kind, resource);
     toDelete = [...others, { kind, resource }];
-
-    fill(
-      body,
-      others.length > 0 && h("p", {}, `${count(others.length, "dependent resource")} will also be deleted:`),
-      others.length > 0 &&
-        h(
-          "ul",
-          { class: "dependents", tabindex: 0, "aria-label": "Dependent resources" },
-          ...others.map(({ kind, resource }) =>
-            h("li", {}, h("span", { class: "muted" }, kind.name), " ", keyOf(kind, resource).join("/")),
-          ),
-        ),
-      h("p", { class: "muted" }, "Equivalent command:"),
-      h(
-        "pre",
-        { class: "commands", tabindex: 0 },
-        toDelete.map((dependent) => deleteCommand(dependent.kind, dependent.resource)).join("\n"),
-      ),
-    );
+    fill(body, ...(blocking.length ? describeBlocking(blocking) : describeDeletion(toDelete)));
 
     const { warnings } = await apply(toDelete.map(deleteOperation), true);
     body.prepend(...warningLines(warnings));
@@ -73,6 +56,35 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
   } catch (error) {
     fill(problem, (error as Error).message);
   }
+}
+
+/** Describes the deletion of resources, of which the last is the one that the user has chosen. */
+function describeDeletion(toDelete: Dependent[]): Child[] {
+  const others = toDelete.slice(0, -1);
+  const commands = toDelete.map(({ kind, resource }) => deleteCommand(kind, resource));
+  return [
+    others.length > 0 && h("p", {}, `${count(others.length, "dependent resource")} will also be deleted:`),
+    others.length > 0 && resourceList("Dependent resources", others),
+    h("p", { class: "muted" }, "Equivalent command:"),
+    h("pre", { class: "commands", tabindex: 0 }, commands.join("\n")),
+  ];
+}
+
+function describeBlocking(blocking: Dependent[]): Child[] {
+  return [
+    h("p", {}, "These resources depend on it, but also serve others. Edit or delete them first:"),
+    resourceList("Blocking resources", blocking),
+  ];
+}
+
+function resourceList(label: string, resources: Dependent[]): HTMLElement {
+  return h(
+    "ul",
+    { class: "dependents", tabindex: 0, "aria-label": label },
+    ...resources.map(({ kind, resource }) =>
+      h("li", {}, h("span", { class: "muted" }, kind.name), " ", keyOf(kind, resource).join("/")),
+    ),
+  );
 }
 
 function deleteOperation({ kind, resource }: Dependent): Operation {
