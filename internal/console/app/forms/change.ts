@@ -6,7 +6,7 @@ import { choice } from "../shared/view.ts";
 import { copyButton } from "./bearer.ts";
 import { saveCommand } from "./command.ts";
 import { differences, type Result, withDetails } from "./difference.ts";
-import { codeFile, written } from "./values.ts";
+import { codeFile, redacted, written } from "./values.ts";
 import { resourceFile } from "./yaml.ts";
 
 /** One operation of a change: see `POST /dgate/api/v1/apply`. */
@@ -91,6 +91,10 @@ export class Preview {
     warnings: Finding[] = [],
   ) {
     const { payload, ...fields } = written(kind, after);
+    for (const { name, secret } of kind.fields) {
+      if (secret && name in fields) fields[name] = redacted; // as in an export
+    }
+
     this.texts = {
       file: resourceFile(kind.plural, payload ? { ...fields, payloadFile: codeFile(after) } : fields),
       command: saveCommand(kind, after, result?.action === "changed" ? before : undefined),

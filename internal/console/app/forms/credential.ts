@@ -1,7 +1,6 @@
 import { h } from "../shared/dom.ts";
 import { type Control, line } from "./fields.ts";
 import { row } from "./row.ts";
-import { same } from "./values.ts";
 
 /** The field `credential` of a service: a secret, and the header that carries it. */
 export function credentialForm(at: string, value: unknown, changed: () => void): Control {
@@ -9,7 +8,6 @@ export function credentialForm(at: string, value: unknown, changed: () => void):
   const secret = line(`${at}.secret`, stored?.secret ?? "", changed, { list: "names-secret" });
   const header = line(`${at}.header`, stored?.header ?? "", changed, { placeholder: "such as X-Api-Key" });
   const typed = () => ({ secret: secret.value(), header: header.value() });
-  const initial = typed();
 
   return {
     element: h(
@@ -27,7 +25,6 @@ export function credentialForm(at: string, value: unknown, changed: () => void):
     ),
     labelled: true,
     value() {
-      if (same(typed(), initial)) return stored;
       const given = Object.entries(typed()).filter(([, text]) => text);
       return given.length ? Object.fromEntries(given) : undefined;
     },

@@ -74,6 +74,7 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
 
   const text = (value as string | undefined) ?? "";
   if (field.secret) return secret(at, text, changed);
+  if (field.name === "when") return condition(at, text, changed);
   if (field.choices) return select(field, at, text, changed);
   if (field.quiet || text.includes("\n")) return multiline(at, text, changed); // an input would drop the line breaks
 
@@ -110,6 +111,20 @@ function multiline(at: string, value: string, changed: () => void): Control {
   return { element, value: () => (element.value === initial ? value : element.value) || undefined };
 }
 
+/** Reads an input without the spaces around its text. Until it is edited, it gives `stored` exactly. */
+function trimmedOnceEdited(input: HTMLInputElement | HTMLTextAreaElement, stored: string): () => string {
+  const initial = input.value;
+  return () => (input.value === initial ? stored : input.value.trim());
+}
+
+/** The input for a condition. It keeps line breaks, also pasted ones, because they end comments. */
+export function condition(at: string, value: string, changed: () => void): Control {
+  const element = area(at, value, changed, 1);
+  element.placeholder = "always; or an expression such as method('POST')";
+  const read = trimmedOnceEdited(element, value);
+  return { element, value: () => read() || undefined };
+}
+
 /** A single-line input. Its value is undefined while it is blank. */
 export function line(
   at: string,
@@ -126,7 +141,8 @@ export function line(
     ...attributes,
   });
 
-  return { element, value: () => element.value.trim() || undefined };
+  const read = trimmedOnceEdited(element, value);
+  return { element, value: () => read() || undefined };
 }
 
 /** An integer of any size. A number input would round it, and read a typo as an empty field. */
@@ -176,10 +192,12 @@ export function textList(
 ): Control {
   const element = h("div", { class: "text-list" });
   const inputs = () => [...element.children] as HTMLInputElement[];
+  const readers = new WeakMap<Element, () => string>();
+  const textOf = (input: Element) => readers.get(input)!();
 
   const add = (value: string) => {
-    const input = h("input", {
-      value,
+    const hasLines = value.includes("\n"); // an input would drop the line breaks
+    const input = h(hasLines ? "textarea" : "input", {
       spellcheck: "false",
       autocomplete: "off",
       list: refers && `names-${refers}`,
@@ -194,7 +212,7 @@ export function textList(
         },
         keydown: (event) => {
           let next: Element | null = null;
-          if (event.key === "Enter") next = input.nextElementSibling;
+          if (event.key === "Enter" && !hasLines) next = input.nextElementSibling;
           else if (event.key === "Backspace" && !input.value) next = input.previousElementSibling;
 
           if (next) {
@@ -205,6 +223,8 @@ export function textList(
       },
     });
 
+    input.value = value;
+    readers.set(input, trimmedOnceEdited(input, value));
     element.append(input);
     renumber();
   };
@@ -220,16 +240,16 @@ export function textList(
     element,
     group: true,
     value() {
-      const filled = inputs().filter((input) => input.value.trim());
+      const filled = inputs().filter(textOf);
       filled.forEach((input, i) => input.setAttribute("data-at", `${at}[${i}]`)); // as the server counts them
-      return filled.length ? filled.map((input) => input.value.trim()) : undefined;
+      return filled.length ? filled.map(textOf) : undefined;
     },
   };
 }
 
 /** A textarea for any JSON value. */
 export function json(at: string, value: unknown, changed: () => void): Control {
-  const text = value === undefined || value === null ? "" : JSON.stringify(value, null, 2);
+  const text = value === undefined ? "" : JSON.stringify(value, null, 2);
   const element = area(at, text, changed, 3);
   element.className = "json";
 
@@ -244,6 +264,7 @@ export function json(at: string, value: unknown, changed: () => void): Control {
 function secret(at: string, value: string, changed: () => void): Control {
   const stored = value === redacted;
   const element = area(at, stored ? "" : value, changed, 1);
+  element.className = "secret"; // a password input would drop the line breaks of a private key
   element.placeholder = stored ? "Stored, and never shown. Type to replace it." : "";
   return { element, value: () => element.value || (stored ? redacted : undefined) };
 }

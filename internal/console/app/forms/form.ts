@@ -5,6 +5,7 @@ import { credentialForm } from "./credential.ts";
 import { locate, placeOf } from "./errors.ts";
 import { type Control, plainControl, Unreadable } from "./fields.ts";
 import { limitsForm } from "./limits.ts";
+import { editsOnto } from "./merge.ts";
 import { methodPicker } from "./methods.ts";
 import { reveal } from "./optional.ts";
 import { optionControl } from "./options.ts";
@@ -13,7 +14,7 @@ import { proxyForm } from "./proxy.ts";
 import { createButton, suggestNames } from "./references.ts";
 import { row } from "./row.ts";
 import { sourceEditor } from "./source.ts";
-import { written } from "./values.ts";
+import { readable, written } from "./values.ts";
 
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
 const prominent: Record<string, string[]> = {
@@ -37,10 +38,11 @@ export class Form {
   /** `stored` is set if the resource exists. Its key fields cannot change then, and are not shown. */
   constructor(kind: Kind, resource: Resource, stored: boolean, changed: () => void) {
     const given = written(kind, resource);
-    this.controls = kind.fields.map((field) => [
-      field,
-      controlOf(field, (field.toggle ? given : resource)[field.name], changed, () => this.value()),
-    ]);
+    this.controls = kind.fields.map((field) => {
+      const value = (field.toggle ? given : resource)[field.name];
+      const control = controlOf(field, value, changed, () => this.value());
+      return [field, { ...control, value: editsOnto(readable(field, value), control.value) }];
+    });
 
     const namespace = () => String(this.valueAt("namespace") ?? resource.name ?? "default");
     const isKey = (field: Field) => kind.keys.includes(field.name);

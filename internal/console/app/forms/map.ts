@@ -1,5 +1,5 @@
 import { button, h } from "../shared/dom.ts";
-import { parse } from "../shared/json.ts";
+import { orderedObject, parse } from "../shared/json.ts";
 import { area } from "./area.ts";
 import { type Control, readInt, readJSON, Unreadable } from "./fields.ts";
 import { scalar } from "./values.ts";
@@ -100,7 +100,7 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
         entries.set(...entry);
       }
 
-      return entries.size ? Object.fromEntries(entries) : undefined;
+      return entries.size ? orderedObject([...entries]) : undefined;
     },
   };
 }
@@ -110,7 +110,7 @@ function entryRow(stored: [string, unknown] | undefined, codec: Codec, edited: (
     h("input", { value, spellcheck: "false", autocomplete: "off", on: { input: edited } });
   const text = stored ? codec.write(stored[1]) : "";
   const name = input(stored?.[0] ?? "");
-  const value = codec === codecs.JSON ? area("", text, edited, 1) : input(text);
+  const value = codec === codecs.JSON || text.includes("\n") ? area("", text, edited, 1) : input(text);
   const remove = button("×", removed, { class: "quiet", title: "Remove" });
   const initial = { name: name.value, value: value.value };
 
@@ -125,7 +125,7 @@ function entryRow(stored: [string, unknown] | undefined, codec: Codec, edited: (
     if (!key && !typed) return undefined;
     if (!key) throw new Unreadable(name, "must have a name in each row");
     if (keptValue) return [key, stored[1]];
-    if (!typed) throw new Unreadable(value, "needs a value");
+    if (!typed && codec !== codecs.string) throw new Unreadable(value, "needs a value");
     return [key, codec.read(typed, value)];
   };
 

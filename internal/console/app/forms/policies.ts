@@ -4,12 +4,13 @@ import { isObject } from "../shared/json.ts";
 import { policies, type Policy } from "../shared/registry.ts";
 import { policyOf, type Step } from "../shared/use.ts";
 import { area } from "./area.ts";
-import { check, type Control, json, line } from "./fields.ts";
+import { check, type Control, condition, json, line } from "./fields.ts";
+import { editsOnto } from "./merge.ts";
 import { type Entry, onDemand } from "./optional.ts";
 import { helpOf, optionControl } from "./options.ts";
 import { prose } from "./row.ts";
 import { sortable } from "./sortable.ts";
-import { same, scalar } from "./values.ts";
+import { scalar } from "./values.ts";
 import { flow } from "./yaml.ts";
 
 /** Options that an empty step shows although they are optional, because most uses need them. */
@@ -137,9 +138,7 @@ function policyRow(
   };
 
   const options = name === "module" ? moduleForm(step, update) : policyForm(name, policy, step[name], update);
-  const when = line("when", step.when ?? "", update, {
-    placeholder: "always; or an expression such as method('POST')",
-  });
+  const when = condition("when", step.when ?? "", update);
 
   // These flags are offered for steps that run custom code, and for others only if they are already set.
   const runsCustomCode = name === "module" || name === "caddy";
@@ -151,10 +150,10 @@ function policyRow(
   const servesRefused = name === "module" && check("servesRefused", step.servesRefused === true, update);
 
   const typed = (): Step => {
-    const condition = when.value() as string | undefined;
+    const expression = when.value() as string | undefined;
     return {
       ...options.value(),
-      ...(condition && { when: condition }),
+      ...(expression && { when: expression }),
       ...(step.guard === "never" && { guard: step.guard }),
       ...(guard && guard.value() === true && { guard: true }),
       ...(isPublic && isPublic.value() === true && { public: true }),
@@ -163,8 +162,7 @@ function policyRow(
     };
   };
 
-  const initial = typed();
-  const value = () => (same(typed(), initial) ? step : typed()); // untouched, it keeps its order and spelling
+  const value = editsOnto(step, typed);
 
   const entries = [...options.entries];
   if (!nested) {
@@ -263,11 +261,6 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
   }
 
   const given = (value ?? {}) as Record<string, unknown>;
-  // Options that the registry does not list are passed through unchanged.
-  const unknownOptions = Object.entries(given).filter(
-    ([name]) => !policy.options.some((option) => option.name === name),
-  );
-
   const entries = policy.options.map((option): Entry => {
     const at = `${name}.${option.name}`;
     const optionValue = given[option.name];
@@ -285,12 +278,11 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
   return {
     entries,
     value: (): Step => ({
-      [name]: Object.fromEntries([
-        ...unknownOptions,
-        ...entries
+      [name]: Object.fromEntries(
+        entries
           .map(({ option, control }) => [option.name, control.value()] as const)
           .filter(([, value]) => value !== undefined),
-      ]),
+      ),
     }),
   };
 }

@@ -3,7 +3,6 @@ import { isObject } from "../shared/json.ts";
 import type { Field } from "../shared/registry.ts";
 import { type Control, json, plainControl, Unreadable } from "./fields.ts";
 import { row } from "./row.ts";
-import { same } from "./values.ts";
 
 type Members = Record<string, unknown>;
 
@@ -85,14 +84,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
     const rows = fields.map((option) => {
       const path = ["health_checks", check, option.name];
       const control = plainControl(option, [field.name, ...path].join("."), getPath(stored, path), changed);
-      const initial = control.value();
-
-      // An unedited option keeps its stored spelling.
-      options.push({
-        path,
-        value: () => (same(control.value(), initial) ? getPath(stored, path) : control.value()),
-      });
-
+      options.push({ path, value: control.value });
       rest = withPath(rest, path, undefined);
       return row(option, control);
     });
@@ -111,7 +103,6 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
     );
   };
 
-  const initial = typed();
   return {
     element: h(
       "div",
@@ -120,7 +111,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
       section("Other proxy settings", rest !== undefined, row({ ...field, label: "Settings" }, other)),
     ),
     labelled: true,
-    value: () => (same(typed(), initial) ? stored : typed()), // if unedited, its members keep their order
+    value: typed,
   };
 }
 

@@ -5,6 +5,9 @@ import type { Field, Kind, Resource } from "../shared/registry.ts";
 /** What the server returns in place of a secret. Sending it back keeps the stored value. */
 export const redacted = "**redacted**";
 
+/** How the differences of a change spell a time that is not set. */
+const noTime = "0001-01-01T00:00:00Z";
+
 /** Formats a value for a table cell. */
 export function cell(field: Field, value: unknown): string {
   if (value === undefined || value === null || (field.type === "duration" && value === 0)) return "";
@@ -19,8 +22,9 @@ export function scalar(value: unknown): string {
   return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
 }
 
-/** Turns a duration in nanoseconds into a string such as "5s". Other values stay as they are. */
+/** Turns a duration in nanoseconds into a string such as "5s", and drops an unset time. Others stay as they are. */
 export function readable(field: Pick<Field, "type"> | undefined, value: unknown): unknown {
+  if (field?.type === "time" && value === noTime) return undefined;
   if (field?.type !== "duration") return value;
   if (isExact(value)) return `${scalar(value)}ns`;
   if (typeof value !== "number") return value;
