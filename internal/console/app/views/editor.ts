@@ -3,6 +3,7 @@ import { triedDrafts } from "../candidate/drafts.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
+import { merge } from "../forms/merge.ts";
 import { finishCreating } from "../forms/references.ts";
 import { asChosen, same, written } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
@@ -41,7 +42,7 @@ export class Editor {
   private readonly save: HTMLButtonElement;
   private readonly rehearse = button("Rehearse", () => void this.startCandidate("rehearse=60s").catch(fail));
   private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
-  private readonly discard = button("Discard", () => this.replace(this.stored), {
+  private readonly discard = button("Discard", () => this.discardEdits(), {
     class: "quiet discard",
     hidden: true,
   });
@@ -49,6 +50,10 @@ export class Editor {
   private baseline: Resource | undefined;
   /** The last candidate that was started from the form, and the form's value at that time. */
   private tried: { id: string; mode: string; typed: Resource } | undefined;
+  /** See `Draft.conflicts`. */
+  private readonly conflicts: string[];
+  /** Whether the server is known to have a newer version than `stored`. */
+  private outdated = false;
   private timer = 0;
   private checking = new AbortController();
   private closed = false;
@@ -59,6 +64,7 @@ export class Editor {
     this.kind = kind;
     this.stored = stored;
     this.reopen = edit;
+    this.conflicts = draft?.conflicts ?? [];
     this.exists = stored.version !== undefined;
 
     const rounded = isRounded(stored);
@@ -87,7 +93,7 @@ export class Editor {
     this.enableActions(false);
     if (!this.editable) this.form.lock();
     if (rounded) fill(this.problems, "This browser rounds 64-bit integers. Update it to edit this resource.");
-    this.element = this.render(draft?.conflicts ?? []);
+    this.element = this.render(this.conflicts);
     if (this.unsaved() || (!this.exists && stored.name)) this.changed();
     if (!this.exists) requestAnimationFrame(() => this.form.focus());
   }
@@ -216,6 +222,7 @@ export class Editor {
       this.preview.say("The change cannot be checked now.");
       this.checkAfter(retryDelay);
     } else if (error instanceof ApiError && error.status === 412 && this.exists) {
+      this.outdated = true;
       const again = button("Reload and keep my changes", () => void this.reload(this.baseline!, true));
       this.showErrors([], h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
     } else {
@@ -249,13 +256,36 @@ export class Editor {
       }
 
       const edits = this.editsSince(base);
-      const conflicts = kind.fields.filter(
-        ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
-      );
-      this.replace(latest, { edits, conflicts: conflicts.map(labelOf) });
+      this.replace(latest, findConflicts ? this.mergeInto(latest, edits) : { edits, conflicts: [] });
     } catch (error) {
       this.reportError(error);
     }
+  }
+
+  /** Combines edits with what others have changed since `stored`. Earlier conflicts remain until a save. */
+  private mergeInto(latest: Resource, edits: Resource): Draft {
+    const before = written(this.kind, this.stored);
+    const theirs = written(this.kind, latest);
+    const draft: Draft = { edits: { ...edits }, conflicts: [] };
+
+    for (const field of this.kind.fields.filter(({ name }) => name in edits)) {
+      const { name } = field;
+      const { value, conflict } = merge(before[name], edits[name], theirs[name]);
+      if (!same(before[name], theirs[name])) draft.edits[name] = value;
+      if (conflict || this.conflicts.includes(labelOf(field))) draft.conflicts.push(labelOf(field));
+    }
+    return draft;
+  }
+
+  /** Drops the edits, and shows the latest version. */
+  private discardEdits() {
+    if (!this.outdated) return this.replace(this.stored);
+    exactData<Resource>(api(this.kind.name, ...keyOf(this.kind, this.stored)))
+      .catch((error: Error) => {
+        fail(error);
+        return this.stored;
+      })
+      .then((latest) => this.replace(latest));
   }
 
   private replace(stored: Resource, draft?: Draft) {
