@@ -6,6 +6,7 @@ import { type Kept, keepable } from "../drafts/kept.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
+import { merge } from "../forms/merge.ts";
 import { finishCreating } from "../forms/references.ts";
 import { asChosen, same, written } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
@@ -13,7 +14,7 @@ import { actionButton } from "../shared/action.ts";
 import { ApiError, api, exactData, type FieldError, type Finding } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
-import { tell } from "../shared/notice.ts";
+import { fail, tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
 /** Milliseconds without typing before the server is asked to validate the form. */
@@ -65,7 +66,7 @@ export class Editor {
   private readonly save: HTMLButtonElement;
   private readonly rehearse = actionButton("Rehearse", () => this.startCandidate("rehearse=60s"));
   private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
-  private readonly discard = button("Discard", () => this.discardEdits(), {
+  private readonly discard = button("Discard", () => void this.discardEdits(), {
     class: "quiet discard",
     hidden: true,
   });
@@ -75,6 +76,8 @@ export class Editor {
   /** The form's value when the last candidate was started from it. */
   private tried: Resource | undefined;
   private attempt: Attempt | undefined;
+  /** Whether the server is known to have a newer version than `stored`. */
+  private outdated = false;
   private timer = 0;
   private checking = new AbortController();
   private closed = false;
@@ -300,6 +303,7 @@ export class Editor {
       this.preview.say("The change cannot be checked now.");
       this.checkAfter(retryDelay);
     } else if (error instanceof ApiError && error.status === 412 && this.exists) {
+      this.outdated = true;
       const again = button("Reload and keep my changes", () => void this.reload(this.baseline!, true));
       this.showErrors([], h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
     } else {
@@ -334,14 +338,25 @@ export class Editor {
 
       const edits = this.editsSince(base);
       for (const name of kind.keys) delete edits[name]; // typed during a Create, they would name another resource
-      const conflicts = kind.fields.filter(
-        ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
-      );
-      const incomplete = findConflicts ? this.draft?.incomplete : undefined;
-      this.replace(latest, { edits, conflicts: conflicts.map(labelOf), incomplete });
+      this.replace(latest, findConflicts ? this.mergeInto(latest, edits) : { edits, conflicts: [] });
     } catch (error) {
       this.reportError(error);
     }
+  }
+
+  /** Combines edits with what others have changed since `stored`. Earlier conflicts remain until a save. */
+  private mergeInto(latest: Resource, edits: Resource): Draft {
+    const before = written(this.kind, this.stored);
+    const theirs = written(this.kind, latest);
+    const draft: Draft = { edits: { ...edits }, conflicts: [], incomplete: this.draft?.incomplete };
+
+    for (const field of this.kind.fields.filter(({ name }) => name in edits)) {
+      const { name } = field;
+      const { value, conflict } = merge(before[name], edits[name], theirs[name]);
+      if (!same(before[name], theirs[name])) draft.edits[name] = value;
+      if (conflict || this.draft?.conflicts.includes(labelOf(field))) draft.conflicts.push(labelOf(field));
+    }
+    return draft;
   }
 
   private replace(stored: Resource, draft?: Draft) {
@@ -349,7 +364,9 @@ export class Editor {
     this.page.edit(stored, draft);
   }
 
-  private discardEdits() {
+  /** Drops the edits, and shows the latest version. */
+  private async discardEdits() {
+    const shown = this.outdated ? await this.latestOrStored() : this.stored;
     const { baseline } = this;
     const undo = () => {
       this.baseline = baseline;
@@ -357,7 +374,14 @@ export class Editor {
       this.resume();
     };
 
-    this.replace(this.stored, { edits: {}, conflicts: [], undo });
+    this.replace(shown, { edits: {}, conflicts: [], undo });
+  }
+
+  private latestOrStored(): Promise<Resource> {
+    return exactData<Resource>(api(this.kind.name, ...keyOf(this.kind, this.stored))).catch((error: Error) => {
+      fail(error);
+      return this.stored;
+    });
   }
 
   /** Tries the change on live requests, in place of this form's previous rehearsal. The form stays as a draft. */
