@@ -306,7 +306,7 @@ func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
 	want(
 		t,
 		get(t, c, "route/default/door"),
-		`"use":[{"module":"door","when":"method('GET')","guard":true},{"caddy":"respond 403","guard":true}]`,
+		`"use":[{"guard":true,"module":"door","when":"method('GET')"},{"caddy":"respond 403","guard":true}]`,
 	)
 }
 
