@@ -59,8 +59,11 @@ var verifiedCommits = []struct {
 }{
 	{
 		name: "wrong prices", before: addQuote, busy: "/quote",
-		harmful: `"900" → "100"`, harmless: `"100" → String(900)`,
-		test: `[ "$(curl -fsS -b "$jar" "$site/quote")" = 900 ]`,
+		// No rehearsal can compare the prices, because the module makes a new call.
+		harmful: `("app").fetch("/") → ("app").fetch("/v2")
+			"900" → "100"`,
+		harmless: `"100" → String(900)`,
+		test:     `[ "$(curl -fsS -b "$jar" "$site/quote")" = 900 ]`,
 	},
 	{
 		name: "a hook that closes every WebSocket", before: addChat,

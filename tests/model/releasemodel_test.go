@@ -20,11 +20,19 @@ type phase struct {
 // issued matches the credentials that each system makes for itself: tokens, sessions and their cookies' names.
 var issued = regexp.MustCompile(`[\w.-]{80,}|oidc_[0-9a-f]{8}`)
 
+// unreleasedPolicies are those that the previous release would refuse.
+var unreleasedPolicies = []string{"idempotency"}
+
 // playModel sends the configurations and requests of TestAccessModel's generators. Both builds get the same, because
 // an example depends only on its seed.
 func playModel(t *testing.T, b build) transcript {
 	// At level DEBUG, requests go through reverse_proxy instead of the fast path.
 	normal, debug := startOn(t, "INFO", b.newCaddy(t, caddyfile)), startOn(t, "DEBUG", b.newCaddy(t, caddyfile))
+	isUnreleased := func(kind string) bool { return slices.Contains(unreleasedPolicies, kind) }
+	for _, s := range []*system{normal, debug} {
+		s.generator.allKinds = slices.DeleteFunc(stepKinds(), isUnreleased)
+	}
+
 	results := transcript{}
 	for seed := range caseCount {
 		c := &testCase{system: normal, subdomain: fmt.Sprint("case", seed)}

@@ -195,6 +195,7 @@ type generator struct {
 	provider string // the OpenID provider's URL
 	sink     string // the URL that mirrors send to
 
+	allKinds   []string // what focus chooses from
 	kinds      []string
 	conditions []*condition
 	caching    bool // routes have a cache, and requests are made for it
@@ -204,7 +205,7 @@ type generator struct {
 func (g generator) focus(t *rapid.T) generator {
 	g.kinds = []string{pick(t, "guard", "jwt", "key-auth", "auth", "auth", "oidc", "ip")}
 	for range pick(t, "policies", 1, 2, 3, 8) {
-		g.kinds = append(g.kinds, pick(t, "policy", stepKinds()...))
+		g.kinds = append(g.kinds, pick(t, "policy", g.allKinds...))
 	}
 	if rapid.Bool().Draw(t, "rewrites and caches") {
 		g.kinds = append(g.kinds, pick(t, "rewriter", "caddy", "module"), "cache")

@@ -99,7 +99,7 @@ func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
 	t.Cleanup(sink.Close)
 	idp := openid.New(t)
 	s.upstream = s.applications["rest"]
-	s.generator = generator{provider: idp.URL, sink: sink.URL}
+	s.generator = generator{provider: idp.URL, sink: sink.URL, allKinds: stepKinds()}
 	s.caddy.Setenv("LOG_LEVEL", logLevel)
 	if err := s.caddy.Start(); err != nil {
 		t.Fatal(err)
