@@ -32,7 +32,12 @@ func TestAcceptAndIgnoreTakeTheSameValues(t *testing.T) {
 				sh.expectOutput(t, apply+exact+" -e staging", 0, "!warning")
 				sh.expectOutput(t, apply+"overwritten-edit -e staging", 0, "!warning")
 				sh.expectOutput(t, apply+"overwritten-edit:"+target+" -e staging", 0, "!warning")
-				sh.expectOutput(t, apply+"overwritten-edit:service/b:1f2e3d -e staging", 1, "--accept overwritten-edit:")
+				sh.expectOutput(
+					t,
+					apply+"overwritten-edit:service/b:1f2e3d -e staging",
+					1,
+					"--accept overwritten-edit:",
+				)
 				sh.expectOutput(t, apply+"response -e staging", 1, "--accept response needs --rehearse")
 
 				deploy := "deploy -e staging --dry-run" + flag

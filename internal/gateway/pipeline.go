@@ -31,8 +31,8 @@ func (t *Trace) CalledService() string {
 // m is the result of [Match.WithService].
 type ServiceSteps interface {
 	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
-	// ServeAfterGuards is called instead if the module might have chosen a service with a login, but has chosen no other
-	// service. It runs the step that has waited for that login, if there is one, and then forward.
+	// ServeAfterGuards is called instead if the module might have chosen a service with a login, but has chosen no
+	// other service. It runs the step that has waited for that login, if there is one, and then forward.
 	ServeAfterGuards(w http.ResponseWriter, r *http.Request, forward script.Next) error
 }
 

@@ -109,7 +109,7 @@ func doubleClicksSendOneRequest(t *testing.T, c *harness.Caddy, p page) {
 		};
 		"";
 	}`)
-	clickTwice := func(selector, text string) { p.act(selector, text, `e.click(), e.click(), true`) }
+	clickTwice := func(selector, text string) { p.act(selector, text, `[1, 2].map(() => e.click())`) }
 
 	put(t, c, "route/default/twice", `{"paths": ["/twice"], "methods": ["GET"], "service": "blue"}`)
 	p.show("#/route/default/twice")

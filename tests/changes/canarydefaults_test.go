@@ -31,7 +31,7 @@ func respondByPath(w http.ResponseWriter, r *http.Request) {
 	case "moved":
 		http.Redirect(w, r, "/login", http.StatusFound)
 	case "poll":
-		time.Sleep(600 * time.Millisecond) // well above the default limit on latency
+		time.Sleep(600 * time.Millisecond) //nolint:forbidigo // the upstream is well above the default limit on latency
 	case "stall":
 		beginAndPause("application/json")
 	case "events":
@@ -40,7 +40,7 @@ func respondByPath(w http.ResponseWriter, r *http.Request) {
 		for r.Context().Err() == nil {
 			io.WriteString(w, "more")
 			w.(http.Flusher).Flush()
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond) //nolint:forbidigo // the upstream is slow; the test waits for nothing
 		}
 	}
 }

@@ -103,27 +103,45 @@ func TestRehearsalReplaysCalls(t *testing.T) {
 	}{
 		{"plain fetch", `out = (await fetch(UP + "/moved")).url`, ".url", ".redirected", 2, otherBody},
 		{"the Worker's origin", `out = await (await fetch(request)).text()`, "text()", "text() + 1", 1, otherBody},
-		{"the order of arrival", `await Promise.all([..."abcdef"].map((p) => get("/" + p).then((s) => out += s)))`,
-			"", "", 6, same},
-		{"calls that differ in a header", `const a = await lang("de"), b = await lang("fr"); out = a + b`,
-			`a = await lang("de"), b = await lang("fr")`, `b = await lang("fr"), a = await lang("de")`, 2, same},
+		{
+			"the order of arrival", `await Promise.all([..."abcdef"].map((p) => get("/" + p).then((s) => out += s)))`,
+			"", "", 6, same,
+		},
+		{
+			"calls that differ in a header", `const a = await lang("de"), b = await lang("fr"); out = a + b`,
+			`a = await lang("de"), b = await lang("fr")`, `b = await lang("fr"), a = await lang("de")`, 2, same,
+		},
 		{"a random query", `out = await get("/a?n=" + Math.random())`, "", "", 1, same},
 		{"a query in another spelling", `out = await get("/a?x=1%202&y=3")`, "x=1%202&y=3", "y=3&x=1+2", 1, same},
 		{"another query", `out = await get("/a?x=1&x=2")`, "x=1&x=2", "x=2&x=1", 1, unrecorded},
-		{"a form", `const body = new FormData(); body.set("a", "b"); out = await get("/a", { method: "POST", body })`,
-			"", "", 1, same},
-		{"a further random id", `out = await get("/a") + crypto.randomUUID()`,
-			"out =", "crypto.randomUUID(); out =", 1, same},
-		{"one random id less", `crypto.randomUUID(); out = await get("/a") + crypto.randomUUID()`,
-			"crypto.randomUUID();", "", 1, same},
-		{"a further random id, and a dropped field", `out = await get("/a"); out += crypto.randomUUID()`,
-			"out +=", "crypto.randomUUID(); out =", 1, otherBody},
-		{"a reused random id", `const a = crypto.randomUUID(), b = crypto.randomUUID(); out = a + b`,
-			"b = crypto.randomUUID()", "b = a", 0, otherBody},
-		{"a streamed body", `out = await get("/a", { method: "POST", body: new Response("x").body, duplex: "half" })`,
-			"", "", 1, same},
-		{"an aborted call", `out = await get("/hang", { signal: AbortSignal.timeout(20) }).catch((e) => e.name)`,
-			"", "", 0, same},
+		{
+			"a form", `const body = new FormData(); body.set("a", "b"); out = await get("/a", { method: "POST", body })`,
+			"", "", 1, same,
+		},
+		{
+			"a further random id", `out = await get("/a") + crypto.randomUUID()`,
+			"out =", "crypto.randomUUID(); out =", 1, same,
+		},
+		{
+			"one random id less", `crypto.randomUUID(); out = await get("/a") + crypto.randomUUID()`,
+			"crypto.randomUUID();", "", 1, same,
+		},
+		{
+			"a further random id, and a dropped field", `out = await get("/a"); out += crypto.randomUUID()`,
+			"out +=", "crypto.randomUUID(); out =", 1, otherBody,
+		},
+		{
+			"a reused random id", `const a = crypto.randomUUID(), b = crypto.randomUUID(); out = a + b`,
+			"b = crypto.randomUUID()", "b = a", 0, otherBody,
+		},
+		{
+			"a streamed body", `out = await get("/a", { method: "POST", body: new Response("x").body, duplex: "half" })`,
+			"", "", 1, same,
+		},
+		{
+			"an aborted call", `out = await get("/hang", { signal: AbortSignal.timeout(20) }).catch((e) => e.name)`,
+			"", "", 0, same,
+		},
 		{"a background call", `ctx.waitUntil(get("/a").then(() => get("/b")))`, "", "", 2, same},
 		{"an unread body", `out = (await fetch(UP + "/a")).status`, "", "", 1, same},
 		{"a large body", `out = (await get("/large")).length`, "", "", 1, "larger than 256 KiB"},
@@ -132,12 +150,18 @@ func TestRehearsalReplaysCalls(t *testing.T) {
 		{"another body", `out = await get("/a", { method: "POST", body: "1" })`, "1", "2", 1, unrecorded},
 		{"a caught error", `out = await get("/a").catch(() => "fallback")`, "/a", "/b", 1, unrecorded},
 		{"a service's credential", `await get("/echo")`, "await", "out = await", 1, otherBody},
-		{"a token", `const t = await get("/token"); await fetch(UP, { headers: { Authorization: "Bearer " + t } })`,
-			"} })", "} }); throw new Error(t)", 2, "200 → 500"},
-		{"a token in a query", `const path = "/a?access_token=" + await get("/token"); await get(path)`,
-			"get(path)", "get(path); throw new Error(path)", 2, "200 → 500"},
-		{"a token in another header", `const t = await get("/token"); await get("/a", { headers: { "X-Token": t } })`,
-			"} })", "} }); out = t", 2, otherBody},
+		{
+			"a token", `const t = await get("/token"); await fetch(UP, { headers: { Authorization: "Bearer " + t } })`,
+			"} })", "} }); throw new Error(t)", 2, "200 → 500",
+		},
+		{
+			"a token in a query", `const path = "/a?access_token=" + await get("/token"); await get(path)`,
+			"get(path)", "get(path); throw new Error(path)", 2, "200 → 500",
+		},
+		{
+			"a token in another header", `const t = await get("/token"); await get("/a", { headers: { "X-Token": t } })`,
+			"} })", "} }); out = t", 2, otherBody,
+		},
 	} {
 		g.Route("r", "api", worker(tt.live), nil)
 		received.Store(0)

@@ -194,7 +194,7 @@ func (c *cluster) startPayers() *payers {
 						patience = time.Duration(1+round%20) * time.Millisecond
 					}
 					c.payNextKey(ctx, p, n, patience)
-					time.Sleep(10 * time.Millisecond) // limits the load
+					time.Sleep(10 * time.Millisecond) //nolint:forbidigo // it limits the load
 				}
 			})
 		}

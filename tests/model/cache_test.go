@@ -31,7 +31,7 @@ var responseHeaderEdits = []string{
 // focusOnCaches returns a generator of chains in which caches meet authentication and steps that set headers.
 func (g generator) focusOnCaches(t *rapid.T) generator {
 	g.caching, g.kinds = true, []string{
-		"caddy", "caddy", "caddy", "cors", "rate-limit", "module", pick(t, "policy", stepKinds()...),
+		"caddy", "caddy", "caddy", "cors", "rate-limit", "module", pick(t, "policy", g.allKinds...),
 	}
 	g.conditions = []*condition{pick(t, "when", conditions...), pick(t, "when", conditions...)}
 	return g

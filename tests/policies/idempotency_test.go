@@ -307,7 +307,8 @@ func TestIdempotencyKeysBelongToUsers(t *testing.T) {
 
 	// The policy is listed before the guards, which include one of the service.
 	p.SetNamespace(`"use": [{"idempotency": {}}]`)
-	p.Service("guarded", fields{"use": json.RawMessage(`[{"key-auth": {}},
+	p.Service("guarded", fields{
+		"use": json.RawMessage(`[{"key-auth": {}},
 		{"rate-limit": {"limit": 3, "window": "month"}},
 		{"ip": {"deny": "127.0.0.1"}, "when": "header({'X-Deny': '1'})"}]`),
 	}, p.url)

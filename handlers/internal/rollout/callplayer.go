@@ -49,7 +49,7 @@ func (p *callPlayer) Play(call fetch.Call) (respond func() (*http.Response, erro
 			return respond()
 		}, false
 	}
-	return p.prepare(call)
+	return p.prepare(call) //nolint:bodyclose // the caller of respond gets the body
 }
 
 // prepare is [callPlayer.Play], but waits for the body of the request.

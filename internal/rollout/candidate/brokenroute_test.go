@@ -35,7 +35,7 @@ func TestRouteThatAlwaysFails(t *testing.T) {
 			})
 
 			if state != Promoted {
-				t.Errorf("status %d, seed %d: the canary is %s (%s), want it promoted", status, seed, state, r.rec.Aborted)
+				t.Errorf("status %d, seed %d: got %s (%s), want promoted", status, seed, state, r.rec.Aborted)
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (x *exchange) describeCall(r *http.Request, req *Request, destination *serv
 
 // play is [exchange.start] for a replayed request.
 func (x *exchange) play(vm *js.VM, vmClasses *classes, player Player, call Call) goja.Value {
-	respond, isReady := player.Play(call)
+	respond, isReady := player.Play(call) //nolint:bodyclose // exchange.end closes the body
 
 	// toResponse runs on the VM's event loop.
 	toResponse := func(vm *js.VM, result playedCall) goja.Value {
