@@ -16,6 +16,7 @@ func billPlan(l *Limiter, plan string, used int64) {
 	time.Sleep(time.Second)
 	e := quotaEntry(Account{Consumer: "ada"}, Months())
 	e.Plan = plan
+	e.Limit = 100
 	l.AddTotal(e, Amounts{Used: used})
 }
 
@@ -47,7 +48,9 @@ func TestPlansSurviveOlderRelay(t *testing.T) {
 
 			wantTotals(t, to, false, map[string]int64{"ada": 62})
 			got, _ := to.Totals("a", time.Now(), Span{})
-			want := []PlanUsage{{Used: 4}, {Plan: "tier1", Used: 50}, {Plan: "tier2", Used: 8}}
+			want := []PlanUsage{
+				{Limit: 100, Used: 4}, {Plan: "tier1", Limit: 100, Used: 50}, {Plan: "tier2", Limit: 100, Used: 8},
+			}
 			if diff := cmp.Diff(want, got[0].Plans); diff != "" || got[0].Plan != "tier2" {
 				t.Errorf("the last plan is %q; plans (-want +got):\n%s", got[0].Plan, diff)
 			}
@@ -62,7 +65,7 @@ func TestClosedMonthIsKept(t *testing.T) {
 		l, path, first := New(), filepath.Join(t.TempDir(), "counts"), time.Now().UTC()
 		billPlan(l, "gold", 50)
 		billPlan(l, "free", 1)
-		want := []PlanUsage{{Plan: "free", Used: 1}, {Plan: "gold", Used: 50}}
+		want := []PlanUsage{{Plan: "free", Limit: 100, Used: 1}, {Plan: "gold", Limit: 100, Used: 50}}
 
 		for age := 1; age <= 14; age++ {
 			time.Sleep(time.Until(first.AddDate(0, age, 27)))

@@ -132,6 +132,7 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 			for _, route := range []string{"named", "chosen"} {
 				a := g.Do(sentTo("a", "/"+route+tt.path, tt.headers...))
 				a.Header.Del("Content-Length")
+				a.Header.Del("X-Request-Id")
 				got[route] = strings.ReplaceAll(a.String(), route, "ROUTE")
 				if a.Status != tt.status {
 					t.Errorf("GET /%s%s = %s, want status %d", route, tt.path, a, tt.status)
