@@ -429,7 +429,7 @@ const legacySuffix = ", as in the original DGate"
 // The parameters of operations that read or change one resource. Lists of parameter names are separated by spaces.
 // These begin with one, so that they can be appended to others.
 const (
-	readParams  = " If-Match If-None-Match"
+	readParams  = " references If-Match If-None-Match"
 	writeParams = " If-Match If-None-Match strict ignore"
 )
 

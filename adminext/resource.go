@@ -46,7 +46,8 @@ func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 
 	rep := emptyReply(http.StatusNotModified)
 	if !unchanged {
-		if rep, err = okReply(marshalRecord(record)); err != nil {
+		marshal := c.recordMarshaler()
+		if rep, err = okReply(marshal(record)); err != nil {
 			return nil, err
 		}
 	}
@@ -93,11 +94,7 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 	consumers, filtersByConsumer := c.r.URL.Query()["consumer"]
 	filtersByConsumer = filtersByConsumer && c.kind.Name == "key"
 
-	marshal := marshalRecord
-	if c.r.URL.Query().Get("references") == "true" {
-		marshal = marshalWithReferences
-	}
-
+	marshal := c.recordMarshaler()
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
 		c.responseIndex = r.Index()
@@ -137,6 +134,14 @@ func checkNamespaceExists(r *state.Reader, name string) error {
 		err = errorWithStatus(http.StatusBadRequest, resource.NotFound, "namespace not found: %s", name)
 	}
 	return err
+}
+
+// recordMarshaler returns the encoding of resources that the query asks for.
+func (c *call) recordMarshaler() func(state.Record) (json.RawMessage, error) {
+	if c.r.URL.Query().Get("references") == "true" {
+		return marshalWithReferences
+	}
+	return marshalRecord
 }
 
 // marshalRecord encodes a stored resource for an API response.

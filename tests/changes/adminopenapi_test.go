@@ -209,6 +209,12 @@ func TestOpenAPI(t *testing.T) {
 
 	a.call("tail?since=1h", "")
 	a.call("listUsage?format=csv", "")
+	for _, id := range []string{"listRoutes", "getRoute"} {
+		const want = `"references":["module/x","namespace/default","service/x"]`
+		if got := a.call(id+"?references=true", ""); !strings.Contains(got, want) {
+			t.Errorf("%s = %s, want %s", id, got, want)
+		}
+	}
 	a.call("explain", `{"method":"GET","url":"/x"}`)
 	a.call("testModule", `{"module":`+bodies["module"]+`,"request":{"method":"GET","url":"/x"},"skipGuards":true}`)
 	a.call("runSchedule", `{"module":"x"}`)

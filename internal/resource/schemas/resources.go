@@ -65,6 +65,9 @@ func (s *Set) metadataProperties(kind *resource.Kind) Schema {
 func (s *Set) StoredResource(kind *resource.Kind) Schema {
 	return s.Define(PascalCase(kind.Name), func() Schema {
 		properties := s.metadataProperties(kind)
+		properties["references"] = withDescription(
+			Array(s.OutputSchemaOf("")), "What it refers to, each as kind/name. Only with ?references=true.", "",
+		)
 		for _, f := range kind.Fields {
 			switch {
 			case f.Name == "use": // options are stored as written, such as "3" for 3
