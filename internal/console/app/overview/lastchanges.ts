@@ -1,7 +1,7 @@
 import { api, type ApiError, data } from "../shared/api.ts";
 import { stats } from "../shared/metrics.ts";
-import { kindOf, type Resource } from "../shared/registry.ts";
-import { references } from "../shared/store.ts";
+import type { Resource } from "../shared/registry.ts";
+import { servicesOf } from "../shared/use.ts";
 import type { Transaction } from "../views/transaction.ts";
 import { groupBy } from "./evidence.ts";
 import type { Finding } from "./findings.ts";
@@ -62,12 +62,13 @@ async function resourcesOf({ suspect, events }: Finding, namespace: string, sign
     if (!["route", "service", "namespace", "module"].includes(kind)) continue;
 
     const path = kind === "namespace" ? api(kind, name) : api(kind, namespace, name);
-    const resource = await data<Resource>(path, { signal }).catch(ignoreAbsent);
+    const resource = await data<Resource>(`${path}?references=true`, { signal }).catch(ignoreAbsent);
     if (!resource) continue;
 
-    for (const other of [...references(kindOf(kind)!, resource), ...secretsIn(resource)]) {
-      // If the services of the requests are known, the other shares of a split are left out.
-      if (!services.length || !other.startsWith("service/")) found.add(other);
+    // If the services of the requests are known, the other shares of a split are left out.
+    const shares = services.length ? servicesOf(resource).map((service) => `service/${service}`) : [];
+    for (const other of [...(resource.references as string[]), ...secretsIn(resource)]) {
+      if (!shares.includes(other)) found.add(other);
     }
   }
   return [...found].slice(0, maxResources);

@@ -2,7 +2,6 @@ import { type ApiError, api, exactData } from "./api.ts";
 import { listed } from "./access.ts";
 import { type Kind, kindOf, nameOf, type Resource } from "./registry.ts";
 import { scope } from "./scope.ts";
-import { servicesOf, stepModules } from "./use.ts";
 
 /** Sorts the numbers in names by value: r2 comes before r10. */
 const naturalOrder = new Intl.Collator("en", { numeric: true });
@@ -76,17 +75,4 @@ export async function documentsOf(collection: Resource): Promise<Dependent[]> {
   }
 
   return all.map((resource) => ({ kind, resource }));
-}
-
-/** The resources that a resource refers to, each as "kind/name". */
-export function references(kind: Kind, resource: Resource): string[] {
-  const inFields = kind.fields.flatMap((field) =>
-    field.refers ? [resource[field.name] ?? []].flat().map((name) => `${field.refers}/${name}`) : [],
-  );
-
-  return [
-    ...inFields,
-    ...(resource.split ? servicesOf(resource) : []).map((name) => `service/${name}`),
-    ...stepModules(resource).map((name) => `module/${name}`),
-  ];
 }
