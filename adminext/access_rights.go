@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
-
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -156,9 +154,6 @@ func (r *rights) checkResource(key resource.Key, isChange bool) error {
 
 // showAccess responds with the caller's rights.
 func showAccess(c *call) (*reply, error) {
-	// dgate_oidc sets this variable.
-	if path, ok := caddyhttp.GetVar(c.r.Context(), logoutPathVariable).(*string); ok {
-		c.rights.Logout = *path
-	}
+	c.rights.Logout = logoutPathOf(c.r)
 	return dataReply(http.StatusOK, c.rights), nil
 }

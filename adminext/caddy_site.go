@@ -109,6 +109,9 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	}
 	creds, err := s.admit(r)
 	if err != nil {
+		if isLoggedInWithOIDC(r) {
+			err = &loginError{err, logoutPathOf(r)}
+		}
 		rep, _ := errorReply(err)
 		const hiddenIndex = 0 // a rejected caller must learn nothing about the store
 		rep.write(w, hiddenIndex)

@@ -74,6 +74,14 @@ func isLoggedInWithOIDC(r *http.Request) bool {
 	return caddyhttp.GetVar(r.Context(), logoutPathVariable) != nil
 }
 
+// logoutPathOf returns the path that ends the request's session at dgate_oidc, or "" if it has none.
+func logoutPathOf(r *http.Request) string {
+	if path, ok := caddyhttp.GetVar(r.Context(), logoutPathVariable).(*string); ok {
+		return *path
+	}
+	return ""
+}
+
 // fromBrowser reports whether a request has an Origin or Sec-Fetch-Site header. Browsers send at least one of these
 // with every write, and with every read over TLS.
 func fromBrowser(r *http.Request) bool {

@@ -66,7 +66,17 @@ type errorBody struct {
 	Cause    resource.Cause         `json:"cause,omitempty"`
 	Fields   []*resource.FieldError `json:"fields,omitempty"`
 	Problems []adminapi.Problem     `json:"problems,omitempty"`
+	Logout   string                 `json:"logout,omitempty"`
 }
+
+// loginError rejects a user of dgate_oidc. It has the logout path, because such a user cannot ask for it otherwise.
+type loginError struct {
+	err    error
+	logout string
+}
+
+func (e *loginError) Error() string { return e.err.Error() }
+func (e *loginError) Unwrap() error { return e.err }
 
 // errorReply converts err to a JSON error response. It is the only place where errors are mapped to HTTP statuses. If
 // the result internal is true, the response hides the error's message, so the caller must log err.
@@ -84,6 +94,9 @@ func errorReply(err error) (rep *reply, internal bool) {
 	}
 	if _, ok := errors.AsType[*transactionError](err); ok {
 		body.Problems = adminapi.ProblemsOf(err)
+	}
+	if login, ok := errors.AsType[*loginError](err); ok {
+		body.Logout = login.logout
 	}
 	if body.Status == 0 { // the code is not in statusByCode
 		body.Status = http.StatusInternalServerError

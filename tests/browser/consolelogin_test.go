@@ -122,3 +122,35 @@ func TestConsoleRoleByClaim(t *testing.T) {
 	p = openConsole(t, b, c.Site)
 	p.see("main", "ada has no role")
 }
+
+// A user whom dgate_admin rejects can log out, and log in as another.
+func TestConsoleLogoutWithoutAccess(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	p := page{newBrowser(t)}
+	p.addScript(stepsScript)
+	id := openid.New(t)
+	id.Ask = true
+
+	for reason, admin := range map[string]string{
+		"ada has no role":               "dgate_admin {\nrole read {\nclaim groups staff\n}\n}\n",
+		"a login alone gives no access": "dgate_admin\n",
+	} {
+		// With the header, the browser does not count as local.
+		c := harness.Start(t, harness.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+			issuer %s
+			client_id %s
+			client_secret %q
+			logout /leave
+			logged_out /dgate/
+		}
+		request_header X-Forwarded-For 192.0.2.1
+		%s`, id.URL, openid.ClientID, openid.ClientSecret, admin)))
+
+		want(t, p.open(c.Site+"/dgate/"), loginPage)
+		p.click("#ada")
+		p.see("main", reason)
+		p.see("main button", "Log out")
+		want(t, p.click("main button"), loginPage)
+	}
+}

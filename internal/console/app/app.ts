@@ -1,5 +1,5 @@
 import { type Access, loadAccess } from "./shared/access.ts";
-import { ApiError, forgetToken, hasToken, onSessionBack, onTokenWanted } from "./shared/api.ts";
+import { ApiError, endLogin, hasToken, onSessionBack, onTokenWanted } from "./shared/api.ts";
 import { probe } from "./shared/connection.ts";
 import { button, h } from "./shared/dom.ts";
 import { fail } from "./shared/notice.ts";
@@ -17,18 +17,18 @@ async function continueAs(access: Access) {
   await new Promise(() => {});
 }
 
-/** Notices a login in another tab. Other requests report a failure. */
+/** Notices a login in another tab, also of a user without access. Other requests report any other failure. */
 function checkUser() {
-  if (user) loadAccess().then(continueAs, () => {});
+  if (!user) return;
+  loadAccess().then(continueAs, (error: ApiError) => {
+    if (error.status === 403) restart();
+  });
 }
 
 function noAccess(error: ApiError): HTMLElement {
-  const logOut = () => {
-    forgetToken();
-    location.reload();
-  };
-
-  return h("main", {}, h("h1", {}, "No access"), h("p", {}, error.message), hasToken() && button("Log out", logOut));
+  // The drafts stay, so that a login with the wrong account does not cost another user's work.
+  const logOut = (hasToken() || !!error.logout) && button("Log out", () => endLogin(error.logout));
+  return h("main", {}, h("h1", {}, "No access"), h("p", {}, error.message), logOut);
 }
 
 onTokenWanted((refused) => askForToken(refused).then(continueAs));

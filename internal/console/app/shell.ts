@@ -2,7 +2,7 @@ import { draftsSettled } from "./candidate/drafts.ts";
 import { forgetDrafts, type Kept, storeDrafts, storedDrafts } from "./drafts/kept.ts";
 import { isWaiting } from "./forms/references.ts";
 import { type Access, isEverywhere, listed } from "./shared/access.ts";
-import { forgetToken, hasToken } from "./shared/api.ts";
+import { endLogin, hasToken } from "./shared/api.ts";
 import { onConnection } from "./shared/connection.ts";
 import { button, fill, h, href, link } from "./shared/dom.ts";
 import { clock } from "./shared/format.ts";
@@ -123,9 +123,7 @@ function logOut(access: Access) {
 
   leaving = "logout";
   forgetDrafts();
-  forgetToken();
-  if (access.logout) location.assign(access.logout);
-  else location.reload();
+  endLogin(access.logout);
 }
 
 function expandMenu(expanded: boolean) {

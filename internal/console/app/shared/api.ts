@@ -13,6 +13,8 @@ export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
   readonly fields: FieldError[];
+  /** The path that ends a single sign-on session that gives no access. */
+  logout?: string;
 
   constructor(status: number, text: string, code = "", fields: FieldError[] = [], cause?: string) {
     super(text, { cause });
@@ -51,7 +53,7 @@ export function onTokenWanted(ask: typeof askForToken) {
   askForToken = ask;
 }
 
-/** Sets the function to call when a request succeeds again after a single sign-on session has ended. */
+/** Sets the function to call when there is a single sign-on session again, after one has ended. */
 export function onSessionBack(listener: () => void) {
   sessionBack = listener;
 }
@@ -74,7 +76,8 @@ export async function request(path: string, options: Options = {}): Promise<Resp
       cache: "no-store",
     }).catch(throwUnreachable);
 
-    if (response.ok && sessionEnded) {
+    // The next user may lack the rights for this request.
+    if (sessionEnded && (response.ok || response.status === 403)) {
       sessionEnded = false;
       sessionBack();
     }
@@ -112,7 +115,9 @@ async function errorOf(response: Response): Promise<ApiError> {
 
   try {
     const body = JSON.parse(text);
-    return new ApiError(response.status, body.error ?? text, body.code, body.fields, body.cause);
+    const error = new ApiError(response.status, body.error ?? text, body.code, body.fields, body.cause);
+    error.logout = body.logout;
+    return error;
   } catch {
     return new ApiError(response.status, text || `${response.status} ${response.statusText}`);
   }
@@ -169,9 +174,11 @@ export function keepToken(token: string) {
   sessionStorage.setItem(tokenKey, token);
 }
 
-/** Removes the token from this tab's session. */
-export function forgetToken() {
+/** Forgets this tab's token, ends a single sign-on session at its logout path if there is one, and leaves the page. */
+export function endLogin(logoutPath?: string) {
   sessionStorage.removeItem(tokenKey);
+  if (logoutPath) location.assign(logoutPath);
+  else location.reload();
 }
 
 export function hasToken(): boolean {
