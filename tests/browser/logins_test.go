@@ -112,11 +112,17 @@ func (s *loginSite) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// logIn opens the site, passes the provider's login and consent pages, and returns the text of the site's page.
+// logIn opens the site, logs in at the provider, and returns the text of the site's page.
 func (s *loginSite) logIn(b tab, user string) string {
 	b.t.Helper()
 	b.open(s.app)
 	want(b.t, b.run("location.origin"), s.issuer)
+	return b.passLoginPages(user)
+}
+
+// passLoginPages passes the login and consent pages of oidc-provider, and returns the text of the page after them.
+func (b tab) passLoginPages(user string) string {
+	b.t.Helper()
 	b.run(fmt.Sprintf("document.forms[0].login.value = document.forms[0].password.value = %q", user))
 	b.click("button[type=submit]")
 	return b.click("button[type=submit]")
@@ -155,6 +161,7 @@ func TestLoginsWithRealProvider(t *testing.T) {
 	t.Parallel()
 	t.Run("short tokens", testLoginsWithShortTokens)
 	t.Run("session limits", testLoginsWithSessionLimits)
+	t.Run("console", testLoginsToConsole)
 }
 
 // The tokens outlast the test, so only the options renew and end sessions.
