@@ -51,6 +51,8 @@ type Server struct {
 	// DNS has the addresses of names; 127.0.0.1 for those that nothing else was said of. All servers of a
 	// process have the same.
 	DNS *challtestsrv.ChallSrv
+	// DNSAddress is where it listens.
+	DNSAddress string
 
 	issuer *x509.Certificate // signs what is issued
 	signer *ca.CAImpl        // has its key
@@ -104,9 +106,8 @@ func Start(tb testing.TB, o Options) *Server {
 	}
 
 	quiet := log.New(io.Discard, "", 0)
-	var address string
 	var err error
-	if s.DNS, address, err = startDNS(); err != nil {
+	if s.DNS, s.DNSAddress, err = startDNS(); err != nil {
 		tb.Fatal(err)
 	}
 
@@ -121,7 +122,7 @@ func Start(tb testing.TB, o Options) *Server {
 	s.issuer = authority.GetIntermediateCert(0).Cert
 	s.signer = authority
 	front := wfe.New(
-		quiet, store, va.New(quiet, o.HTTPPort, o.TLSPort, false, address, store), authority, []string{"acme.test"},
+		quiet, store, va.New(quiet, o.HTTPPort, o.TLSPort, false, s.DNSAddress, store), authority, []string{"acme.test"},
 		false, false, 0, 0,
 	)
 

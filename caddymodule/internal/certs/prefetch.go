@@ -2,6 +2,7 @@ package certs
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"sync"
@@ -202,6 +203,11 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 	if !ok || !time.Now().Before(record.RetryAt) { // the event handler has not recorded this failure
 		config.recordIssuanceFailure(name, "", err) // "" means that the issuers are unknown
 		record, _ = k.issuances.Get(name)
+	}
+
+	// After a failed order, err says only that the context was canceled, which has ended Caddy's own retries.
+	if record.Problem != "" {
+		err = errors.New(record.Problem)
 	}
 	k.node.Logger().Warn(
 		"failed to prefetch a certificate", zap.String("name", name), zap.Time("next", record.RetryAt), zap.Error(err),
