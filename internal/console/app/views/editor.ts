@@ -4,15 +4,17 @@ import { mayEndCanary } from "../candidate/running.ts";
 import { startCandidate } from "../candidate/start.ts";
 import { type Kept, keepable } from "../drafts/kept.ts";
 import { showText, withText } from "../forms/bearer.ts";
-import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
-import { Form, mistakeOf } from "../forms/form.ts";
-import { merge } from "../forms/merge.ts";
+import { apply, type Operation, Preview } from "../forms/change.ts";
+import { type Draft, editsBetween, mergeDraft } from "../forms/edits.ts";
+import { Form } from "../forms/form.ts";
+import { Problems } from "../forms/problems.ts";
 import { finishCreating } from "../forms/references.ts";
+import { type Attempt, isStored, Saves } from "../forms/saves.ts";
 import { asChosen, same, written } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
 import { actionButton } from "../shared/action.ts";
-import { ApiError, api, exactData, type FieldError, type Finding } from "../shared/api.ts";
-import { button, type Child, fill, h, href } from "../shared/dom.ts";
+import { ApiError, api, exactData } from "../shared/api.ts";
+import { button, type Child, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
 import { fail, tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
@@ -22,33 +24,12 @@ const checkDelay = 250;
 /** How long to wait before validating again if the server could not. */
 const retryDelay = 2000;
 
-/** Unsaved edits that are carried over to a newer version of a resource. */
-export interface Draft {
-  /** The edited fields. A cleared one is undefined. */
-  edits: Resource;
-  /** The labels of the edited fields that someone else has changed, too. */
-  conflicts: string[];
-  /** The labels of the fields that a reload has not kept whole. */
-  incomplete?: string[];
-  /** Brings back the edits that Discard has just removed. */
-  undo?(): void;
-}
-
 /** The page that shows an editor. */
 interface Page {
   /** Replaces the editor with one for another version. */
   edit(stored: Resource, draft?: Draft): void;
   /** Replaces the editor with an earlier one. */
   show(editor: Editor): void;
-}
-
-/** A save: the form's value, the resource that was sent for it, and what is known of the outcome. */
-interface Attempt {
-  typed: Resource;
-  put: Resource;
-  outcome: "unknown" | "failed" | "saved";
-  /** Why it has failed, if no later validation would say so. */
-  error?: string;
 }
 
 /** Editor is the form of a resource, with a preview of the change beside it. A resource without a version is new. */
@@ -62,7 +43,8 @@ export class Editor {
   private readonly draft: Draft | undefined;
   private readonly form: Form;
   private readonly preview: Preview;
-  private readonly problems = h("div", { class: "problems bad", role: "alert" });
+  private readonly problems: Problems;
+  private readonly saves: Saves;
   private readonly save: HTMLButtonElement;
   private readonly rehearse = actionButton("Rehearse", () => this.startCandidate("rehearse=60s"));
   private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
@@ -75,7 +57,6 @@ export class Editor {
   private baseline: Resource | undefined;
   /** The form's value when the last candidate was started from it. */
   private tried: Resource | undefined;
-  private attempt: Attempt | undefined;
   /** Whether the server is known to have a newer version than `stored`. */
   private outdated = false;
   private timer = 0;
@@ -106,6 +87,8 @@ export class Editor {
     const values = asChosen(kind, stored);
     this.form = new Form(kind, { ...values, ...draft?.edits }, this.exists, () => this.changed());
     this.form.element.addEventListener("keydown", (event) => this.onKeyDown(event));
+    this.problems = new Problems(kind, this.form);
+    this.saves = new Saves(kind, (attempt) => this.announce(attempt));
     this.baseline = this.form.value();
     this.preview.show(kind, this.baseline, undefined, undefined);
 
@@ -117,7 +100,7 @@ export class Editor {
 
     this.enableActions(false);
     if (!this.editable) this.form.lock();
-    if (rounded) fill(this.problems, "This browser rounds 64-bit integers. Update it to edit this resource.");
+    if (rounded) this.problems.say("This browser rounds 64-bit integers. Update it to edit this resource.");
     this.element = this.render(draft?.conflicts ?? []);
     if (this.unsaved() || (!this.exists && stored.name)) this.changed();
     if (!this.exists) requestAnimationFrame(() => this.form.focus());
@@ -126,7 +109,7 @@ export class Editor {
   /** Whether the form has unsaved edits. */
   unsaved(): boolean {
     try {
-      return this.baseline !== undefined && Object.keys(this.editsSince(this.baseline)).length > 0;
+      return !!this.baseline && Object.keys(editsBetween(this.kind, this.baseline, this.form.value())).length > 0;
     } catch {
       return true; // what was typed cannot be read yet
     }
@@ -191,7 +174,7 @@ export class Editor {
           { class: "warn" },
           `Check ${incomplete.join(", ")}: a reload keeps nothing that is malformed or may be a credential.`,
         ),
-      this.problems,
+      this.problems.element,
       this.editable && h("div", { class: "filters" }, this.save, ...trials, this.discard, this.undo),
     );
 
@@ -228,15 +211,6 @@ export class Editor {
     this.checkAfter(checkDelay);
   }
 
-  /** The fields in which the form differs from a value. It throws if the form cannot be read. */
-  private editsSince(base: Resource): Resource {
-    const now = this.form.value();
-    const oldValues = written(this.kind, base);
-    const newValues = written(this.kind, now);
-    const edited = this.kind.fields.filter(({ name }) => !same(oldValues[name], newValues[name]));
-    return Object.fromEntries(edited.map(({ name }) => [name, now[name]]));
-  }
-
   private operation(): Operation & { put: Resource } {
     const value = this.form.value();
     const put = this.exists ? value : withText(this.kind, value);
@@ -253,10 +227,9 @@ export class Editor {
 
     try {
       const { results, warnings } = await apply([this.operation()], true, signal);
-      // The version is still the one that was opened, so no save has arrived.
-      if (this.attempt?.outcome === "unknown") this.attempt.outcome = "failed";
-      const failure = this.attempt?.error;
-      this.showErrors([], failure && h("p", {}, `Saving has failed: ${failure}`), failure && this.saveState());
+      this.saves.noneArrived();
+      const failure = this.saves.last?.error;
+      this.problems.say(failure && h("p", {}, `Saving has failed: ${failure}`), failure && this.saveState());
       const before = this.exists ? this.stored : undefined;
       this.preview.show(this.kind, this.form.value(), before, results[0], warnings);
       this.enableActions(this.editable && results[0]!.action !== "unchanged");
@@ -270,7 +243,9 @@ export class Editor {
     let reported = error;
     try {
       const isConflict = error instanceof ApiError && error.status === 412;
-      if (isConflict && ((await this.confirmSave()) || (await this.settle()))) return;
+      const arrived = isConflict && (await this.saves.confirmLast());
+      if (arrived) return await this.continueAfter(arrived);
+      if (isConflict && (await this.settle())) return;
     } catch (lookupError) {
       reported = lookupError;
     }
@@ -280,46 +255,25 @@ export class Editor {
 
   /** Says whether the edits are saved. */
   private saveState(): Child {
-    if (this.attempt?.outcome === "unknown")
+    if (this.saves.last?.outcome === "unknown")
       return h("p", {}, "It is not known yet whether your changes were saved. They stay in the form.");
     return this.unsaved() && h("p", {}, "Your changes are not saved yet, and stay in the form.");
-  }
-
-  /** Shows errors at their fields, and the others below the change. */
-  private showErrors(errors: FieldError[], ...text: Child[]) {
-    fill(
-      this.problems,
-      ...text,
-      ...this.form.show(errors).map((mistake) => h("p", {}, `${mistake.field} ${mistake.problem}.`)),
-      !!this.form.element.querySelector("[aria-invalid=true]") &&
-        button("Go to the error", () => this.form.focusError(), { class: "link" }),
-    );
   }
 
   private reportError(error: unknown) {
     this.enableActions(false);
     if (error instanceof ApiError && error.temporary) {
-      this.showErrors([], h("p", {}, error.message), this.saveState());
+      this.problems.say(h("p", {}, error.message), this.saveState());
       this.preview.say("The change cannot be checked now.");
       this.checkAfter(retryDelay);
     } else if (error instanceof ApiError && error.status === 412 && this.exists) {
       this.outdated = true;
       const again = button("Reload and keep my changes", () => void this.reload(this.baseline!, true));
-      this.showErrors([], h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
+      this.problems.say(h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
     } else {
-      const errors = this.fieldErrors(error);
-      this.showErrors(errors, !errors.length && (error as Error).message);
+      this.problems.reject(error as Error);
       this.preview.say("Fix the errors before saving.");
     }
-  }
-
-  private fieldErrors(error: unknown): FieldError[] {
-    if (!(error instanceof ApiError)) return [mistakeOf(error) ?? []].flat();
-    if (error.status !== 412) return fieldsOf(error);
-    const name = this.form.valueAt("name");
-    const consumer = this.form.valueAt("consumer");
-    const hint = consumer ? `. All consumers of a namespace share key names: try ${consumer}-${name}` : "";
-    return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}${hint}` }];
   }
 
   /** Loads the latest version, and carries over the edits that were made since the form had the value `base`. */
@@ -336,27 +290,13 @@ export class Editor {
         return this.replace(key, { edits: this.form.value(), conflicts: [] });
       }
 
-      const edits = this.editsSince(base);
+      const edits = editsBetween(kind, base, this.form.value());
       for (const name of kind.keys) delete edits[name]; // typed during a Create, they would name another resource
-      this.replace(latest, findConflicts ? this.mergeInto(latest, edits) : { edits, conflicts: [] });
+      if (!findConflicts) return this.replace(latest, { edits, conflicts: [] });
+      this.replace(latest, mergeDraft(kind, { conflicts: [], ...this.draft, edits }, this.stored, latest));
     } catch (error) {
       this.reportError(error);
     }
-  }
-
-  /** Combines edits with what others have changed since `stored`. Earlier conflicts remain until a save. */
-  private mergeInto(latest: Resource, edits: Resource): Draft {
-    const before = written(this.kind, this.stored);
-    const theirs = written(this.kind, latest);
-    const draft: Draft = { edits: { ...edits }, conflicts: [], incomplete: this.draft?.incomplete };
-
-    for (const field of this.kind.fields.filter(({ name }) => name in edits)) {
-      const { name } = field;
-      const { value, conflict } = merge(before[name], edits[name], theirs[name]);
-      if (!same(before[name], theirs[name])) draft.edits[name] = value;
-      if (conflict || this.draft?.conflicts.includes(labelOf(field))) draft.conflicts.push(labelOf(field));
-    }
-    return draft;
   }
 
   private replace(stored: Resource, draft?: Draft) {
@@ -410,17 +350,9 @@ export class Editor {
   private async settle(): Promise<boolean> {
     const typed = this.tried;
     if (!typed) return false;
-    if (!(await this.isStored(typed).catch(() => false))) return false; // the draft stays
+    if (!(await isStored(this.kind, typed).catch(() => false))) return false; // the draft stays
     if (this.baseline) await this.reload(typed, false, { namespace: "default", ...typed });
     return true;
-  }
-
-  /** Whether the server has exactly this resource. It throws if the server cannot tell now. */
-  private async isStored(put: Resource): Promise<boolean> {
-    const plan = await apply([{ kind: this.kind.name, put }], true).catch((error: ApiError) =>
-      error.temporary ? Promise.reject(error) : undefined,
-    );
-    return plan?.results[0]?.action === "unchanged";
   }
 
   private async submit() {
@@ -432,8 +364,11 @@ export class Editor {
 
     try {
       const key = keyOf(this.kind, { namespace: "default", ...this.form.value() });
-      if (await mayEndCanary("Save", this.kind, key)) await this.send();
-      else this.changed();
+      if (await mayEndCanary("Save", this.kind, key)) {
+        await this.continueAfter(await this.saves.send(this.form.value(), this.operation()));
+      } else {
+        this.changed();
+      }
     } catch (error) {
       await this.handleError(error);
     }
@@ -441,47 +376,16 @@ export class Editor {
     this.saving = false;
   }
 
-  private async send() {
-    const typed = this.form.value();
-    const operation = this.operation();
-    // An earlier attempt may still arrive, so a new key must keep its generated value.
-    const put = this.attempt && same(this.attempt.typed, typed) ? this.attempt.put : operation.put;
-    const attempt: Attempt = { typed, put, outcome: "unknown" };
-    this.attempt = attempt;
-
-    const { warnings } = await apply([{ ...operation, put }]).catch((error: ApiError) => {
-      if (!error.inconclusive) attempt.outcome = "failed";
-      if (error.temporary) attempt.error = error.message;
-      throw error;
-    });
-    await this.finishSave(attempt, warnings);
+  /** Tells the user of a save, and makes it the form's baseline. */
+  private announce({ typed, put, warnings }: Attempt) {
+    this.baseline = typed;
+    if (put.value && !typed.value) showText(String(put.value));
+    tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
+    if (!this.exists) finishCreating(put);
   }
 
-  /** Finishes the last save if the server has it although no response has said so, and reports whether it has. */
-  private async confirmSave(): Promise<boolean> {
-    const { attempt } = this;
-    if (!attempt) return false;
-
-    if (!(await this.isStored(attempt.put))) {
-      this.attempt = undefined;
-      return false;
-    }
-
-    await this.finishSave(attempt);
-    return true;
-  }
-
-  /** Announces a save once, and continues with the stored resource and whatever was typed meanwhile. */
-  private async finishSave(attempt: Attempt, warnings: Finding[] = []) {
-    const { typed, put } = attempt;
-    if (attempt.outcome !== "saved") {
-      attempt.outcome = "saved";
-      this.baseline = typed;
-      if (put.value && !typed.value) showText(String(put.value));
-      tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
-      if (!this.exists) finishCreating(put);
-    }
-
+  /** Continues with the saved resource, and whatever was typed meanwhile. */
+  private async continueAfter({ typed, put }: Attempt) {
     await this.reload(typed, false, this.exists ? this.stored : { namespace: "default", ...put });
     dispatchEvent(new Event(draftsSettled)); // the user may have left the page meanwhile
   }

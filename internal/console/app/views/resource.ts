@@ -2,6 +2,7 @@ import { draftsSettled } from "../candidate/drafts.ts";
 import { canaryNote, mayEndCanary } from "../candidate/running.ts";
 import { type Kept, restore } from "../drafts/kept.ts";
 import { noteCursor } from "../forms/cursor.ts";
+import type { Draft } from "../forms/edits.ts";
 import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
 import { home, mayWriteKind } from "../shared/access.ts";
@@ -14,7 +15,7 @@ import { ago } from "../shared/format.ts";
 import { kubernetesNote } from "../shared/kubernetes.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { empty, head, headOf, replaceAddress, type View } from "../shared/view.ts";
-import { type Draft, Editor } from "./editor.ts";
+import { Editor } from "./editor.ts";
 import { remove } from "./remove.ts";
 
 /**
