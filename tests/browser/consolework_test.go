@@ -23,6 +23,8 @@ func TestConsoleKeepsWork(t *testing.T) {
 	}{
 		{"reload", c.Site, workReload},
 		{"credentials", c.Site, workCredentials},
+		{"saved credentials", c.Site, workSavedCredentials},
+		{"half-typed JSON", c.Site, workHalfTypedJSON},
 		{"slips", c.Site, workSlips},
 		{"lost response", c.Site, workLostResponse},
 		{"notices", c.Site, workNotices},
@@ -124,7 +126,8 @@ func workCredentials(t *testing.T, c *harness.Caddy, p page) {
 	p.press("summary", "More")
 	p.replace("value", "in-a-key-0123456789")
 	p.show("#/module/+")
-	p.replace("payload", `const password = "in-code"; // my work`)
+	p.replace("name", "typed")
+	p.replace("payload", `const password = "in-code", SHOP_KEY = "in-a-constant"; // my work`)
 	p.show("#/secret/+")
 	p.replace("name", "stripe")
 	p.replace("data", "in-a-secret")
@@ -133,10 +136,69 @@ func workCredentials(t *testing.T, c *harness.Caddy, p page) {
 	p.holds("name", "stripe")
 	p.holds("data", "")
 	p.see(".beside .warn", "may be a credential")
-	p.notStored("in-a-step", "in-a-url", "in-data", "in-a-key", "in-code", "in-a-secret")
+	p.notStored("in-a-step", "in-a-url", "in-data", "in-a-key", "in-code", "in-a-constant", "in-a-secret")
 	p.show("#/module/+")
-	p.holds("payload", `const password = "**redacted**"; // my work`)
+	p.holds("payload", `const password = "**redacted**", SHOP_KEY = "**redacted**"; // my work`)
 	p.see(".beside .warn", "Check Code")
+
+	// The placeholder must not go live.
+	p.see(".problems", "Replace each **redacted** in Code")
+	p.replace("payload", `const password = "again"; export const requestHandler = () => {}`)
+	p.awaitValidForm()
+}
+
+// What only looks like a credential, or is saved already, costs no edit and is not damaged.
+func workSavedCredentials(t *testing.T, c *harness.Caddy, p page) {
+	const code = `const hidden = ["authorization", "cookie"], token = "sk-saved-in-code";
+		export const requestHandler = () => new Response("Bearer token required")`
+	steps := func(ttl string) string {
+		return `[{"headers":{"request_set":{"X-Api-Key":"saved-in-a-step"}}},{"cache":{"ttl":"` + ttl + `"}}]`
+	}
+
+	put(t, c, "route/default/partner", `{"paths": ["/partner"], "use": `+steps("1m")+`}`)
+	putModule(t, c, p, "partner", code)
+	p.replace("payload", code+" // edited")
+	p.openForm("route/default/partner")
+	p.replace("cache.ttl", "2m")
+
+	p.reload()
+	p.holds("cache.ttl", "2m")
+	p.notStored("saved-in-code", "saved-in-a-step")
+	p.await(`!document.querySelector(".change > .warn")`)
+	p.save()
+	want(t, get(t, c, "route/default/partner"), steps("2m"))
+
+	p.show("#/module/default/partner")
+	p.holds("payload", code+" // edited")
+	p.save()
+	want(t, get(t, c, "module/default/partner"), encoded(code+" // edited"))
+}
+
+func workHalfTypedJSON(t *testing.T, c *harness.Caddy, p page) {
+	const half = `{"type": "object", "required": ["na`
+	put(t, c, "collection/default/orders", `{}`)
+	put(t, c, "route/default/checked", `{"paths": ["/checked"],
+		"use": [{"validate": {"body": {"type": "object"}}}, {"cache": {"ttl": "1m"}}]}`)
+
+	p.openForm("collection/default/orders")
+	p.replace("schema", half)
+	p.show("#/document/+/default/orders")
+	p.replace("data", `{"password": "half-typed`)
+	p.openForm("route/default/checked")
+	p.replace("cache.ttl", "2m")
+	p.replace("validate.body", half)
+	put(t, c, "collection/default/orders", `{"schema": {"type": "array"}}`)
+
+	p.reload()
+	p.reload()
+	p.holds("validate.body", half)
+	p.holds("cache.ttl", "2m")
+	p.notStored("half-typed")
+
+	p.press(".drafts a", "orders")
+	p.holds("schema", half)
+	p.replace("schema", half+`me"]}`)
+	p.see(".problems", "has changed since you opened it")
 }
 
 func workSlips(t *testing.T, c *harness.Caddy, p page) {

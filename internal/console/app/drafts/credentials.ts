@@ -1,5 +1,5 @@
-import { decodeText, encodeText, redacted } from "../forms/values.ts";
-import { isObject } from "../shared/json.ts";
+import { decodeText, encodeText, redacted, same, scalar } from "../forms/values.ts";
+import { isObject, orderedObject } from "../shared/json.ts";
 import type { Field } from "../shared/registry.ts";
 
 // Credentials are recognized by their names and forms, much as internal/resource/difference_mask.go does for plans.
@@ -25,7 +25,7 @@ const knownForms = [
 const valueForms = [
   /(?<=\b(?:[Bb]earer|Basic) +)(?!realm=|error=)[\w.~+/=-]+/g,
   /(?=[A-Za-z+]*\d)[A-Za-z0-9+]{20,}/g,
-  /(?<=[?&][\w-]*(?:key|token|secret|password|signature)=)[^\s&"'`${}]+/gi,
+  /(?<=(?:key|token|secret|password|signature)=)[^\s&"'`${}]+/gi,
 ];
 
 /** A string in code, or in a condition. */
@@ -33,49 +33,114 @@ const literal = /(["'`])((?:\\.|(?!\1)[^\\\n])*)\1/g;
 
 /** A string that is assigned to, passed with or compared with the name of a credential. A mere `key` is too common. */
 const namedLiteral =
-  /((?:secret|password|pwd|token|api[_-]?key|authorization)["'`}\])]* *(?:[:,]|!?=+) *(["'`]))([^\s"'`${}]+)(?=\2)/gi;
+  /((?:secret|password|pwd|token|[i_-]key|authorization)["'`}\])]* *(?:[:,]|!?=+) *(["'`]))([^\s"'`${}]+)(?=\2)/gi;
+
+/** Stands for a credential of the stored resource, by its number. */
+const mark = /\*\*redacted-(\d+)\*\*/g;
+
+/** Returns what stands for a credential. */
+type Hide = (credential: unknown) => string;
 
 /**
- * Returns the value of a field as it may be stored in the browser. Code is too much work to lose, so only the
- * credentials in it are replaced. Any other value that may hold one gives `redacted` as a whole.
+ * Credentials hides the credentials in the values of a field. Those that the stored value has too become numbered
+ * marks, so that they can be put back after a reload. Others become `redacted`.
  */
-export function withoutCredentials(field: Field, value: unknown): unknown {
-  if (value === undefined) return value;
-  if (field.secret) return redacted;
-  if (field.type !== "bytes") return holdsCredential([field.name], value) ? redacted : value;
+export class Credentials {
+  private readonly field: Field;
+  private readonly stored: unknown[] = [];
 
-  const code = decodeText(String(value));
-  const masked = maskCode(code);
-  return masked === code ? value : encodeText(masked);
+  constructor(field: Field, storedValue: unknown) {
+    this.field = field;
+    this.replace(storedValue, (credential) => {
+      if (this.markOf(credential) === redacted) this.stored.push(credential);
+      return this.markOf(credential);
+    });
+  }
+
+  /** A value as it may be kept in the browser. */
+  hide(value: unknown): unknown {
+    return this.replace(value, (credential) => this.markOf(credential));
+  }
+
+  /** Puts the stored credentials in place of their marks. */
+  reveal(value: unknown): unknown {
+    return mapScalars(this.field, value, (part) => this.revealIn(part));
+  }
+
+  private markOf(credential: unknown): string {
+    const index = this.stored.findIndex((other) => same(other, credential));
+    return index < 0 ? redacted : `**redacted-${index}**`;
+  }
+
+  /** A credential can contain the mark of another one, if it has two of the forms. */
+  private revealIn(part: unknown): unknown {
+    if (typeof part !== "string") return part;
+
+    const credential = (index: string) => this.revealIn(this.stored[Number(index)] ?? redacted);
+    const [first] = part.matchAll(mark);
+    if (first?.[0] === part) return credential(first[1]!); // it may be a number
+    return part.replace(mark, (_, index) => String(credential(index)));
+  }
+
+  private replace(value: unknown, hide: Hide): unknown {
+    return mapScalars(this.field, value, (part, path) =>
+      this.field.type === "bytes" ? maskCode(String(part), hide) : maskScalar(path, part, hide),
+    );
+  }
 }
 
-function mask(text: string, forms: RegExp[]): string {
-  return forms.reduce((masked, form) => masked.replace(form, redacted), text);
+/** Whether a value still has `redacted` in place of a credential. */
+export function lacksCredential(field: Field, value: unknown): boolean {
+  if (field.secret || value === undefined) return false;
+  return (field.type === "bytes" ? decodeText(String(value)) : JSON.stringify(value)).includes(redacted);
 }
 
-function maskCode(code: string): string {
-  return mask(code, knownForms)
-    .replace(literal, (text) => mask(text, valueForms))
-    .replace(namedLiteral, `$1${redacted}`);
+/** Whether malformed JSON may hold a credential. Its structure is unknown, so each word counts as a name. */
+export function mayHoldCredential(text: string): boolean {
+  return text.split(/[^\w-]+/).some(isCredentialName) || maskScalar([], text, () => redacted) !== text;
 }
 
-function isCredentialName(name: string): boolean {
-  return credentialWord.test(name.replace(harmlessWord, ""));
+/** Maps a module's code, or each string and number in another value. `path` has the names that lead to it. */
+function mapScalars(field: Field, value: unknown, map: (part: unknown, path: string[]) => unknown): unknown {
+  if (field.type === "bytes" && value) {
+    const code = decodeText(String(value));
+    const mapped = map(code, []);
+    return mapped === code ? value : encodeText(String(mapped));
+  }
+
+  const visit = (part: unknown, path: string[]): unknown => {
+    if (Array.isArray(part)) return part.map((item) => visit(item, path));
+    if (isObject(part))
+      return orderedObject(Object.entries(part).map(([name, member]) => [name, visit(member, [...path, name])]));
+    return part === undefined || part === null || typeof part === "boolean" ? part : map(part, path);
+  };
+  return visit(value, [field.name]);
 }
 
-/** `path` has the names of the members that lead to the value. */
-function holdsCredential(path: string[], value: unknown): boolean {
-  if (Array.isArray(value)) return value.some((item) => holdsCredential(path, item));
-  if (isObject(value)) return Object.entries(value).some(([name, item]) => holdsCredential([...path, name], item));
-  if (value === undefined || value === null || typeof value === "boolean") return false;
+function mask(text: string, forms: RegExp[], hide: Hide): string {
+  return forms.reduce((masked, form) => masked.replace(form, (credential) => hide(credential)), text);
+}
 
+function maskCode(code: string, hide: Hide): string {
+  return mask(code, knownForms, hide)
+    .replace(literal, (text) => mask(text, valueForms, hide))
+    .replace(namedLiteral, (_, before, _quote, credential) => before + hide(credential));
+}
+
+function maskScalar(path: string[], value: unknown, hide: Hide): unknown {
   // A placeholder only refers to a credential.
-  const text = typeof value === "string" ? value : JSON.stringify(value);
-  if (/^(Bearer )?\{[\w.-]+\}$/.test(text)) return false;
+  const text = scalar(value);
+  if (/^(Bearer )?\{[\w.-]+\}$/.test(text)) return value;
 
   // The text of a caddy step has names of its own.
   const start = path.findIndex((name) => freeForm.includes(name));
   const names = path.includes("caddy") ? text.split(/\s+/) : path.slice(start);
-  if (start >= 0 && names.some(isCredentialName)) return true;
-  return maskCode(mask(text, valueForms)) !== text;
+  if (start >= 0 && names.some(isCredentialName)) return hide(value);
+
+  if (typeof value !== "string") return value;
+  return mask(maskCode(value, hide), valueForms, hide);
+}
+
+function isCredentialName(name: string): boolean {
+  return credentialWord.test(name.replace(harmlessWord, ""));
 }

@@ -1,4 +1,5 @@
 import { type Kind, labelOf, type Resource } from "../shared/registry.ts";
+import type { InputText } from "./form.ts";
 import { merge } from "./merge.ts";
 import { same, written } from "./values.ts";
 
@@ -10,6 +11,8 @@ export interface Draft {
   conflicts: string[];
   /** The labels of the fields that a reload has not kept whole. */
   incomplete?: string[];
+  /** The inputs with half-typed JSON from before a reload. */
+  malformed?: InputText[];
   /** Brings back the edits that Discard has just removed. */
   undo?(): void;
 }

@@ -28,10 +28,18 @@ const prominent: Record<string, string[]> = {
   token: ["namespaces", "expiresAt"],
 };
 
+/** What was typed into an input, and its place in the form. */
+export interface InputText {
+  place: string;
+  text: string;
+}
+
 /** A form for a resource of any kind, built from the registry's description of its fields. */
 export class Form {
   readonly element: HTMLFormElement;
   private readonly controls: [Field, Control][];
+  /** The last value of each field that could be read. */
+  private readonly lastRead: Resource = {};
   /** The original content of each help text that an error has replaced. */
   private readonly replacedHelp = new Map<Element, Node[]>();
 
@@ -41,7 +49,12 @@ export class Form {
     this.controls = kind.fields.map((field) => {
       const value = (field.toggle ? given : resource)[field.name];
       const control = controlOf(field, value, changed, () => this.value());
-      return [field, { ...control, value: editsOnto(readable(field, value), control.value) }];
+      const edited = editsOnto(readable(field, value), control.value);
+      const read = () => {
+        this.lastRead[field.name] = edited();
+        return this.lastRead[field.name];
+      };
+      return [field, { ...control, value: read }];
     });
 
     const namespace = () => String(this.valueAt("namespace") ?? resource.name ?? "default");
@@ -100,6 +113,28 @@ export class Form {
       if (value !== undefined) resource[field.name] = value;
     }
     return resource;
+  }
+
+  /** Like `value`, but a field with an unreadable input gives its last value, and that input. */
+  lastReadable(): { value: Resource; unreadable: Map<string, Element> } {
+    const unreadable = new Map<string, Element>();
+    for (const [field, control] of this.controls) {
+      try {
+        control.value();
+      } catch (error) {
+        if (!(error instanceof Unreadable)) throw error;
+        unreadable.set(field.name, error.input);
+      }
+    }
+    return { value: { ...this.lastRead }, unreadable };
+  }
+
+  /** Puts a text into the textarea at a place, and shows it. */
+  retype({ place, text }: InputText) {
+    const input = [...this.element.querySelectorAll("textarea")].find((area) => placeOf(area) === place);
+    if (!input) return;
+    input.value = text;
+    reveal(input);
   }
 
   /** The value of one field. */

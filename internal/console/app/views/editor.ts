@@ -2,7 +2,7 @@ import { askForCanary } from "../candidate/dialogs.ts";
 import { draftsSettled, triedDrafts } from "../candidate/drafts.ts";
 import { mayEndCanary } from "../candidate/running.ts";
 import { startCandidate } from "../candidate/start.ts";
-import { type Kept, keepable } from "../drafts/kept.ts";
+import { type Kept, keepable, requireCredentials } from "../drafts/kept.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, type Operation, Preview } from "../forms/change.ts";
 import { type Draft, editsBetween, mergeDraft } from "../forms/edits.ts";
@@ -10,14 +10,14 @@ import { Form } from "../forms/form.ts";
 import { Problems } from "../forms/problems.ts";
 import { finishCreating } from "../forms/references.ts";
 import { type Attempt, isStored, Saves } from "../forms/saves.ts";
-import { asChosen, same, written } from "../forms/values.ts";
+import { asChosen } from "../forms/values.ts";
 import { mayWriteKind } from "../shared/access.ts";
 import { actionButton } from "../shared/action.ts";
 import { ApiError, api, exactData } from "../shared/api.ts";
 import { button, type Child, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
 import { fail, tell } from "../shared/notice.ts";
-import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
+import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
 /** Milliseconds without typing before the server is asked to validate the form. */
 const checkDelay = 250;
@@ -98,6 +98,8 @@ export class Editor {
       ...Object.fromEntries(Object.keys(draft?.edits ?? {}).map((name) => [name, values[name]])),
     };
 
+    for (const input of draft?.malformed ?? []) this.form.retype(input);
+
     this.enableActions(false);
     if (!this.editable) this.form.lock();
     if (rounded) this.problems.say("This browser rounds 64-bit integers. Update it to edit this resource.");
@@ -117,28 +119,13 @@ export class Editor {
 
   /** What may be stored of the unsaved edits. */
   kept(address: string): Kept {
-    const edits: Resource = {};
-    const unreadable: string[] = [];
-    const base = this.baseline ?? {};
-    const oldValues = written(this.kind, base);
-
-    // One field that cannot be read must not cost the others.
-    for (const field of this.kind.fields) {
-      const { name } = field;
-      try {
-        const value = this.form.valueAt(name);
-        if (!same(oldValues[name], written(this.kind, { [name]: value })[name])) edits[name] = value;
-      } catch {
-        unreadable.push(labelOf(field));
-      }
-    }
-
-    const { fields, incomplete } = keepable(this.kind, this.stored, edits);
+    const { fields, malformed, incomplete } = keepable(this.kind, this.stored, this.baseline ?? {}, this.form);
     return {
       address,
       version: this.stored.version,
       fields,
-      incomplete: [...new Set([...(this.draft?.incomplete ?? []), ...incomplete, ...unreadable])],
+      malformed,
+      incomplete: [...new Set([...(this.draft?.incomplete ?? []), ...incomplete])],
       conflicts: this.draft?.conflicts ?? [],
       tried: this.tried !== undefined,
     };
@@ -172,7 +159,7 @@ export class Editor {
         h(
           "p",
           { class: "warn" },
-          `Check ${incomplete.join(", ")}: a reload keeps nothing that is malformed or may be a credential.`,
+          `Check ${incomplete.join(", ")}: a reload drops what may be a credential, and unfinished values.`,
         ),
       this.problems.element,
       this.editable && h("div", { class: "filters" }, this.save, ...trials, this.discard, this.undo),
@@ -213,6 +200,8 @@ export class Editor {
 
   private operation(): Operation & { put: Resource } {
     const value = this.form.value();
+    requireCredentials(this.kind, value, this.draft?.incomplete);
+
     const put = this.exists ? value : withText(this.kind, value);
     return { kind: this.kind.name, put, ifVersion: this.stored.version ?? 0 };
   }

@@ -83,8 +83,8 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
 
   const begin = (latest: Resource) => {
     if (!kept) return edit(latest);
-    const { stored, edits } = restore(kind, kept, latest);
-    edit(stored, { edits, conflicts: kept.conflicts, incomplete: kept.incomplete });
+    const { stored, draft } = restore(kind, kept, latest);
+    edit(stored, draft);
     if (kept.tried) editor?.markTried(kept.address);
     dispatchEvent(new Event(draftsSettled)); // the server may have these edits by now
   };
