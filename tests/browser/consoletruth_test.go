@@ -53,7 +53,8 @@ func callAdmin(t *testing.T, c *harness.Caddy, method, path, body string) {
 }
 
 func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
-	put(t, c, "route/default/tried", `{"paths": ["/tried"], "methods": ["GET"], "service": "blue"}`)
+	put(t, c, "service/default/alone", `{"urls": ["http://127.0.0.1:1"]}`)
+	put(t, c, "route/default/tried", `{"paths": ["/tried"], "methods": ["GET"], "service": "alone"}`)
 	p.show("#/route/default/tried")
 	p.fill("paths[1]", "/canary")
 	p.press("button", "Canary")
@@ -73,11 +74,35 @@ func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("urls[0]", "http://127.0.0.1:2")
 	p.save()
 
-	p.show("#/route/default/tried")
+	// Each of these would end it: the deletion of the route with its service, a revert, and an import.
+	decline := func() {
+		p.t.Helper()
+		p.see("dialog", "is changing route default/tried")
+		p.press("dialog:has(.evidence) button", "Cancel")
+	}
+
+	p.show("#/service/default/alone")
+	p.see("h1", "alone")
 	p.press(".head button", "Delete")
-	p.see("dialog", "End the running canary?")
+	p.press("dialog .danger", "Delete")
+	decline()
 	p.press("dialog button", "Cancel")
 
+	p.show("#/history/route/default/tried")
+	p.press(".row", "created route")
+	p.press(".panel button", "Revert …")
+	p.press(".panel .primary", "Revert")
+	decline()
+
+	p.show("#/overview/start")
+	p.act(".from-file", "", `((dataTransfer) => {
+		dataTransfer.items.add(new File(["routes: [{name: tried, paths: [/imported], service: alone}]"], "a.yaml"));
+		return e.dispatchEvent(new DragEvent("drop", { dataTransfer })) || true;
+	})(new DataTransfer())`)
+	p.press(".from-file button", "Import")
+	decline()
+
+	p.show("#/route/default/tried")
 	p.fill("paths[1]", "/saved")
 	p.press(".beside .primary", "Save")
 	p.see("dialog", "End the running canary?")

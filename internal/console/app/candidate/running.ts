@@ -10,20 +10,31 @@ import { type Change, isActive, type Report, servesOnlyToken, toPercent } from "
 /** Milliseconds between checks for a canary. */
 const pollInterval = 3000;
 
-/** The running canary that changes a resource, if there is one. */
-async function canaryOf(kind: Kind, key: string[]): Promise<Report | undefined> {
-  const isOfResource = (change: Change) =>
-    change.kind === kind.name && pathOf(change.kind, change.key).every((part, i) => part === key[i]);
+/** Identifies a resource: its kind, and then its key. */
+export type Target = [kind: string, ...key: string[]];
 
-  const all = await data<Report[]>("candidates");
-  return all.find((report) => report.mode === "canary" && isActive(report) && report.changes.some(isOfResource));
+/** The resources that a change or its plan creates, changes or deletes. */
+export function targetsOf(changes: Change[]): Target[] {
+  return changes.filter(({ action }) => action !== "unchanged").map(({ kind, key }) => [kind, ...pathOf(kind, key)]);
 }
 
-function describe(kind: Kind, canary: Report): Child[] {
+/** Finds a running canary that changes one of some resources, and that resource. */
+async function canaryOf(targets: Target[]): Promise<{ canary: Report; target: Target } | undefined> {
+  const wanted = new Set(targets.map((target) => target.join("/")));
+  const all = await data<Report[]>("candidates");
+
+  for (const canary of all.filter((report) => report.mode === "canary" && isActive(report))) {
+    const target = targetsOf(canary.changes).find((changed) => wanted.has(changed.join("/")));
+    if (target) return { canary, target };
+  }
+  return undefined;
+}
+
+function describe(canary: Report, subject: string): Child[] {
   const author = canary.author ? ` by ${canary.author.replace(/^token\//, "")}` : "";
   const audience = servesOnlyToken(canary) ? "requests with its token" : `${toPercent(canary.share ?? 0)} % of traffic`;
   const promotion = canary.schedule ? ", and is promoted automatically" : "";
-  return [h("b", {}, `A canary${author} is changing this ${kind.name}. `), `It serves ${audience}${promotion}. `];
+  return [h("b", {}, `A canary${author} is changing ${subject}. `), `It serves ${audience}${promotion}. `];
 }
 
 /** A note on the page of a resource, for as long as a canary changes it. */
@@ -32,14 +43,14 @@ export function canaryNote(kind: Kind, key: string[]): Card {
   const closed = new AbortController();
 
   const refresh = async () => {
-    const canary = await canaryOf(kind, key);
+    const found = await canaryOf([[kind.name, ...key]]);
     update(
       element,
-      canary &&
+      found &&
         h(
           "p",
           { class: "evidence is-warn" },
-          ...describe(kind, canary),
+          ...describe(found.canary, `this ${kind.name}`),
           "Discarding your edits does not stop it. ",
           link(["candidate"], "See its changes or abort it"),
         ),
@@ -51,8 +62,11 @@ export function canaryNote(kind: Kind, key: string[]): Card {
   return { element, close: () => closed.abort() };
 }
 
-/** Reports whether to go on with an action that changes a resource. It asks first if that would end a canary. */
-export async function mayEndCanary(action: "Save" | "Delete", kind: Kind, key: string[]): Promise<boolean> {
-  const canary = await canaryOf(kind, key);
-  return !canary || confirmEnding(action, describe(kind, canary));
+/** Reports whether to go on with an action that changes resources. It asks first if that would end a canary. */
+export async function mayEndCanary(action: string, targets: Target[]): Promise<boolean> {
+  const found = await canaryOf(targets);
+  if (!found) return true;
+
+  const [kind, ...key] = found.target;
+  return confirmEnding(action, describe(found.canary, `${kind} ${key.join("/")}`));
 }

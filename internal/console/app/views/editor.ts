@@ -353,7 +353,7 @@ export class Editor {
 
     try {
       const key = keyOf(this.kind, { namespace: "default", ...this.form.value() });
-      if (await mayEndCanary("Save", this.kind, key)) {
+      if (await mayEndCanary("Save", [[this.kind.name, ...key]])) {
         await this.continueAfter(await this.saves.send(this.form.value(), this.operation()));
       } else {
         this.changed();

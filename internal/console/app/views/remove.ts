@@ -1,3 +1,4 @@
+import { mayEndCanary, type Target } from "../candidate/running.ts";
 import { actionButton } from "../shared/action.ts";
 import { dependents } from "../shared/dependents.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
@@ -33,7 +34,11 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
   let toDelete: Dependent[] = [];
 
   const run = async () => {
+    const targets = toDelete.map(({ kind, resource }): Target => [kind.name, ...keyOf(kind, resource)]);
+
     try {
+      if (!(await mayEndCanary("Delete", targets))) return;
+
       const { warnings } = await apply(toDelete.map(deleteOperation));
       dialog.close();
       deleted();

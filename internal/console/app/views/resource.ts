@@ -1,5 +1,5 @@
 import { draftsSettled } from "../candidate/drafts.ts";
-import { canaryNote, mayEndCanary } from "../candidate/running.ts";
+import { canaryNote } from "../candidate/running.ts";
 import { type Kept, restore } from "../drafts/kept.ts";
 import { noteCursor } from "../forms/cursor.ts";
 import type { Draft } from "../forms/edits.ts";
@@ -165,10 +165,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
   const owner = stored.project ? `in project ${stored.project}, ` : "";
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
 
-  const confirmDeletion = async () => {
-    if (await mayEndCanary("Delete", kind, key)) await remove(kind, stored, deleted);
-  };
-
   return headOf(
     kind.name,
     nameOf(kind, stored),
@@ -177,6 +173,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
     ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
     kind.name === "collection" && action(["document", ...key], "Documents"),
     action(["history", kind.name, ...key], "History"),
-    mayWriteKind(kind.name, key[0]) && actionButton("Delete", confirmDeletion),
+    mayWriteKind(kind.name, key[0]) && actionButton("Delete", () => remove(kind, stored, deleted)),
   );
 }

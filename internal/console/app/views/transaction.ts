@@ -1,3 +1,4 @@
+import { mayEndCanary, targetsOf } from "../candidate/running.ts";
 import { differences, type Result } from "../forms/difference.ts";
 import { mayWriteKind } from "../shared/access.ts";
 import { actionButton } from "../shared/action.ts";
@@ -215,11 +216,13 @@ async function previewRevert(
     );
   };
 
-  const run = () =>
-    revert("").then(({ warnings }) => {
+  const run = async (plan: Result[]) => {
+    if (!(await mayEndCanary("Revert", targetsOf(plan)))) return;
+    await revert("").then(({ warnings }) => {
       tell(`Change ${index} was reverted.`, warnings);
       reverted();
     }, failed);
+  };
 
   await revert("&dryRun=true").then(
     ({ results, drops = [], warnings }) =>
@@ -231,7 +234,7 @@ async function previewRevert(
           ...changeList(results),
           ...drops.map((values) => h("p", {}, `Drops from dgate/storage: ${values}.`)),
           ...warningLines(warnings),
-          actionButton("Revert", run, { class: "primary" }),
+          actionButton("Revert", () => run(results), { class: "primary" }),
         ),
       ),
     refused,
