@@ -54,8 +54,12 @@ func callAdmin(t *testing.T, c *harness.Caddy, method, path, body string) {
 
 func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "service/default/alone", `{"urls": ["http://127.0.0.1:1"]}`)
-	put(t, c, "route/default/tried", `{"paths": ["/tried"], "methods": ["GET"], "service": "alone"}`)
-	p.show("#/route/default/tried")
+
+	// The form that creates the route becomes its page.
+	p.show("#/route/+/default/name=tried/service=alone")
+	p.replace("paths[0]", "/tried")
+	p.press("button", "Create route")
+	p.see(".head", "version")
 	p.fill("paths[1]", "/canary")
 	p.press("button", "Canary")
 	p.act("dialog form", "", `e.maxErrors.value = "many", true`)

@@ -48,7 +48,8 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
     fill(cardContainer, ...cards.map((card) => card.element));
 
     note?.close();
-    note = closed || isNew ? undefined : canaryNote(kind, path);
+    const key = editor?.exists ? keyOf(kind, editor.stored) : !isNew && path;
+    note = !closed && key ? canaryNote(kind, key) : undefined;
     fill(noteContainer, note?.element);
   };
 
