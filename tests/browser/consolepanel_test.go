@@ -20,7 +20,9 @@ func stagePanelIncidents(t *testing.T, c *harness.Caddy) (floodPeriod string) {
 	t.Helper()
 	urls := `{"urls": ["` + harness.NewUpstream(t, "up", harness.HTTP).URL + `"]}`
 	job := moduleOf(`import { getSecret } from "dgate/secret";
-		export const scheduled = () => { throw new Error("rates: " + (500 + 3) + " for " + getSecret("feed")); };`)
+		export const scheduled = () => {
+			throw new Error("rates: " + (500 + 3) + " for " + getSecret("feed") + " as " + process.env.ACCOUNT);
+		};`)
 	throws := moduleOf(`export const requestHandler = (ctx) => {
 		if (ctx.request().path.endsWith("stock")) throw new Error("no stock");
 		throw new Error("no price list");
@@ -74,7 +76,11 @@ func TestConsolePanel(t *testing.T) {
 	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
-	c := harness.Start(t, consoleFile)
+	c := harness.New(t, strings.Replace(consoleFile, "\tdgate\n", "\tdgate {\n\t\tenv ACCOUNT\n\t}\n", 1))
+	c.Setenv("ACCOUNT", "account-of-the-shop")
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
 	floodPeriod := stagePanelIncidents(t, c)
 
 	for name, story := range map[string]func(page){
@@ -104,9 +110,9 @@ func panelExplainsSecondIncident(p page) {
 }
 
 func jobShowsWholeError(p page) {
-	p.see(".tasks", "Error: rates: 503 for [secret]")
+	p.see(".tasks", "Error: rates: 503 for [secret] as [secret]")
 	p.press(".tasks a", "job rates")
-	p.see(".runs li", "Error: rates: 503 for [secret]")
+	p.see(".runs li", "Error: rates: 503 for [secret] as [secret]")
 }
 
 func panelSeparatesExceptions(p page) {
