@@ -77,8 +77,8 @@ export class Credentials {
     if (typeof part !== "string") return part;
 
     const credential = (index: string) => this.revealIn(this.stored[Number(index)] ?? redacted);
-    const [first] = part.matchAll(mark);
-    if (first?.[0] === part) return credential(first[1]!); // it may be a number
+    const [firstMark, firstIndex = ""] = [...part.matchAll(mark)][0] ?? [];
+    if (firstMark === part) return credential(firstIndex); // it may be a number
     return part.replace(mark, (_, index) => String(credential(index)));
   }
 

@@ -43,6 +43,6 @@ export class Problems {
     const name = this.form.valueAt("name");
     const consumer = this.form.valueAt("consumer");
     const hint = consumer ? `. All consumers of a namespace share key names: try ${consumer}-${name}` : "";
-    return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}${hint}` }];
+    return [{ field: this.kind.keys.at(-1) ?? "name", problem: `is taken by another ${this.kind.name}${hint}` }];
   }
 }
