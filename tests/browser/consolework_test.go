@@ -127,7 +127,8 @@ func workCredentials(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("value", "in-a-key-0123456789")
 	p.show("#/module/+")
 	p.replace("name", "typed")
-	p.replace("payload", `const password = "in-code", SHOP_KEY = "in-a-constant"; // my work`)
+	const work = "; export const requestHandler = () => {}"
+	p.replace("payload", `const password = "in-code", SHOP_KEY = "in-a-constant"`+work)
 	p.show("#/secret/+")
 	p.replace("name", "stripe")
 	p.replace("data", "in-a-secret")
@@ -138,12 +139,12 @@ func workCredentials(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".beside .warn", "may be a credential")
 	p.notStored("in-a-step", "in-a-url", "in-data", "in-a-key", "in-code", "in-a-constant", "in-a-secret")
 	p.show("#/module/+")
-	p.holds("payload", `const password = "**redacted**", SHOP_KEY = "**redacted**"; // my work`)
+	p.holds("payload", `const password = "**redacted**", SHOP_KEY = "**redacted**"`+work)
 	p.see(".beside .warn", "Check Code")
 
 	// The placeholder must not go live.
 	p.see(".problems", "Replace each **redacted** in Code")
-	p.replace("payload", `const password = "again"; export const requestHandler = () => {}`)
+	p.replace("payload", `const password = "again"`+work)
 	p.awaitValidForm()
 }
 
@@ -172,6 +173,17 @@ func workSavedCredentials(t *testing.T, c *harness.Caddy, p page) {
 	p.holds("payload", code+" // edited")
 	p.save()
 	want(t, get(t, c, "module/default/partner"), encoded(code+" // edited"))
+
+	// Someone else changes the step with the credential meanwhile.
+	renamed := strings.NewReplacer("X-Api-Key", "X-Token").Replace
+	p.openForm("route/default/partner")
+	p.replace("cache.ttl", "3m")
+	put(t, c, "route/default/partner", `{"paths": ["/partner"], "use": `+renamed(steps("2m"))+`}`)
+	p.reload()
+	p.press(".beside button", "Reload and keep my changes")
+	p.awaitValidForm()
+	p.save()
+	want(t, get(t, c, "route/default/partner"), renamed(steps("3m")))
 }
 
 func workHalfTypedJSON(t *testing.T, c *harness.Caddy, p page) {

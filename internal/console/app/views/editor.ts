@@ -200,8 +200,6 @@ export class Editor {
 
   private operation(): Operation & { put: Resource } {
     const value = this.form.value();
-    requireCredentials(this.kind, value, this.draft?.incomplete);
-
     const put = this.exists ? value : withText(this.kind, value);
     return { kind: this.kind.name, put, ifVersion: this.stored.version ?? 0 };
   }
@@ -217,6 +215,9 @@ export class Editor {
     try {
       const { results, warnings } = await apply([this.operation()], true, signal);
       this.saves.noneArrived();
+      // A conflict is reported first, because its merge can bring credentials back.
+      requireCredentials(this.kind, this.form.value(), this.draft?.incomplete);
+
       const failure = this.saves.last?.error;
       this.problems.say(failure && h("p", {}, `Saving has failed: ${failure}`), failure && this.saveState());
       const before = this.exists ? this.stored : undefined;
@@ -352,6 +353,8 @@ export class Editor {
     this.cancelCheck();
 
     try {
+      requireCredentials(this.kind, this.form.value(), this.draft?.incomplete);
+
       const key = keyOf(this.kind, { namespace: "default", ...this.form.value() });
       if (await mayEndCanary("Save", [[this.kind.name, ...key]])) {
         await this.continueAfter(await this.saves.send(this.form.value(), this.operation()));
