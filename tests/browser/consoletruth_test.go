@@ -78,7 +78,7 @@ func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("urls[0]", "http://127.0.0.1:2")
 	p.save()
 
-	// Each of these would end it: the deletion of the route with its service, a revert, and an import.
+	// The deletion of the route with its service would end it, and so would a revert.
 	decline := func() {
 		p.t.Helper()
 		p.see("dialog", "is changing route default/tried")
@@ -96,14 +96,6 @@ func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".row", "created route")
 	p.press(".panel button", "Revert …")
 	p.press(".panel .primary", "Revert")
-	decline()
-
-	p.show("#/overview/start")
-	p.act(".from-file", "", `((dataTransfer) => {
-		dataTransfer.items.add(new File(["routes: [{name: tried, paths: [/imported], service: alone}]"], "a.yaml"));
-		return e.dispatchEvent(new DragEvent("drop", { dataTransfer })) || true;
-	})(new DataTransfer())`)
-	p.press(".from-file button", "Import")
 	decline()
 
 	p.show("#/route/default/tried")

@@ -1,8 +1,6 @@
-import { mayEndCanary, targetsOf } from "../candidate/running.ts";
 import type { Result } from "../forms/difference.ts";
-import { actionButton } from "../shared/action.ts";
 import { api, type ApiError, withWarnings } from "../shared/api.ts";
-import { fill, h } from "../shared/dom.ts";
+import { button, fill, h } from "../shared/dom.ts";
 import { pathOf } from "../shared/registry.ts";
 import { type Created, summary, warningList } from "./firstrequest.ts";
 import { labelled } from "./input.ts";
@@ -61,12 +59,11 @@ export function importForm(namespace: string, done: (created: Created) => void):
       const imported = await withWarnings<Imported>(`${api("import")}?dryRun=true`, { method: "POST", body, signal });
       options.hidden = imported.format !== "openapi";
 
-      const confirm = async () => {
-        if (!(await mayEndCanary("Import", targetsOf(imported.results)))) return;
+      const confirm = () => {
         submit.disabled = true;
-        await withWarnings<Imported>(api("import"), { method: "POST", body }).then(done, fail);
+        withWarnings<Imported>(api("import"), { method: "POST", body }).then(done, fail);
       };
-      const submit = actionButton("Import", confirm, { class: "primary" });
+      const submit = button("Import", confirm, { class: "primary" });
       fill(
         plan,
         h("p", {}, h("b", {}, body.name), ` (${formats[imported.format]}) has ${summary(imported.results)}.`),
