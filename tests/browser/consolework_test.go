@@ -156,10 +156,10 @@ func workSavedCredentials(t *testing.T, c *harness.Caddy, p page) {
 		return `[{"headers":{"request_set":{"X-Api-Key":"saved-in-a-step"}}},{"cache":{"ttl":"` + ttl + `"}}]`
 	}
 
-	put(t, c, "route/default/partner", `{"paths": ["/partner"], "use": `+steps("1m")+`}`)
+	put(t, c, "route/default/supplier", `{"paths": ["/supplier"], "use": `+steps("1m")+`}`)
 	putModule(t, c, p, "partner", code)
 	p.replace("payload", code+" // edited")
-	p.openForm("route/default/partner")
+	p.openForm("route/default/supplier")
 	p.replace("cache.ttl", "2m")
 
 	p.reload()
@@ -167,7 +167,7 @@ func workSavedCredentials(t *testing.T, c *harness.Caddy, p page) {
 	p.notStored("saved-in-code", "saved-in-a-step")
 	p.await(`!document.querySelector(".change > .warn")`)
 	p.save()
-	want(t, get(t, c, "route/default/partner"), steps("2m"))
+	want(t, get(t, c, "route/default/supplier"), steps("2m"))
 
 	p.show("#/module/default/partner")
 	p.holds("payload", code+" // edited")
@@ -176,14 +176,14 @@ func workSavedCredentials(t *testing.T, c *harness.Caddy, p page) {
 
 	// Someone else changes the step with the credential meanwhile.
 	renamed := strings.NewReplacer("X-Api-Key", "X-Token").Replace
-	p.openForm("route/default/partner")
+	p.openForm("route/default/supplier")
 	p.replace("cache.ttl", "3m")
-	put(t, c, "route/default/partner", `{"paths": ["/partner"], "use": `+renamed(steps("2m"))+`}`)
+	put(t, c, "route/default/supplier", `{"paths": ["/supplier"], "use": `+renamed(steps("2m"))+`}`)
 	p.reload()
 	p.press(".beside button", "Reload and keep my changes")
 	p.awaitValidForm()
 	p.save()
-	want(t, get(t, c, "route/default/partner"), renamed(steps("3m")))
+	want(t, get(t, c, "route/default/supplier"), renamed(steps("3m")))
 }
 
 func workHalfTypedJSON(t *testing.T, c *harness.Caddy, p page) {
