@@ -53,8 +53,13 @@ func callAdmin(t *testing.T, c *harness.Caddy, method, path, body string) {
 }
 
 func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
-	put(t, c, "route/default/tried", `{"paths": ["/tried"], "methods": ["GET"], "service": "blue"}`)
-	p.show("#/route/default/tried")
+	put(t, c, "service/default/alone", `{"urls": ["http://127.0.0.1:1"]}`)
+
+	// The form that creates the route becomes its page.
+	p.show("#/route/+/default/name=tried/service=alone")
+	p.replace("paths[0]", "/tried")
+	p.press("button", "Create route")
+	p.see(".head", "version")
 	p.fill("paths[1]", "/canary")
 	p.press("button", "Canary")
 	p.act("dialog form", "", `e.maxErrors.value = "many", true`)
@@ -73,11 +78,27 @@ func pageShowsItsCanary(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("urls[0]", "http://127.0.0.1:2")
 	p.save()
 
-	p.show("#/route/default/tried")
+	// The deletion of the route with its service would end it, and so would a revert.
+	decline := func() {
+		p.t.Helper()
+		p.see("dialog", "is changing route default/tried")
+		p.press("dialog:has(.evidence) button", "Cancel")
+	}
+
+	p.show("#/service/default/alone")
+	p.see("h1", "alone")
 	p.press(".head button", "Delete")
-	p.see("dialog", "End the running canary?")
+	p.press("dialog .danger", "Delete")
+	decline()
 	p.press("dialog button", "Cancel")
 
+	p.show("#/history/route/default/tried")
+	p.press(".row", "created route")
+	p.press(".panel button", "Revert …")
+	p.press(".panel .primary", "Revert")
+	decline()
+
+	p.show("#/route/default/tried")
 	p.fill("paths[1]", "/saved")
 	p.press(".beside .primary", "Save")
 	p.see("dialog", "End the running canary?")

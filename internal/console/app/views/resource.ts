@@ -1,7 +1,8 @@
 import { draftsSettled } from "../candidate/drafts.ts";
-import { canaryNote, mayEndCanary } from "../candidate/running.ts";
+import { canaryNote } from "../candidate/running.ts";
 import { type Kept, restore } from "../drafts/kept.ts";
 import { noteCursor } from "../forms/cursor.ts";
+import type { Draft } from "../forms/edits.ts";
 import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
 import { home, mayWriteKind } from "../shared/access.ts";
@@ -14,7 +15,7 @@ import { ago } from "../shared/format.ts";
 import { kubernetesNote } from "../shared/kubernetes.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { empty, head, headOf, replaceAddress, type View } from "../shared/view.ts";
-import { type Draft, Editor } from "./editor.ts";
+import { Editor } from "./editor.ts";
 import { remove } from "./remove.ts";
 
 /**
@@ -47,7 +48,8 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
     fill(cardContainer, ...cards.map((card) => card.element));
 
     note?.close();
-    note = closed || isNew ? undefined : canaryNote(kind, path);
+    const key = editor?.exists ? keyOf(kind, editor.stored) : !isNew && path;
+    note = !closed && key ? canaryNote(kind, key) : undefined;
     fill(noteContainer, note?.element);
   };
 
@@ -82,8 +84,8 @@ export function resource(kind: Kind, path: string[], kept?: Kept): View {
 
   const begin = (latest: Resource) => {
     if (!kept) return edit(latest);
-    const { stored, edits } = restore(kind, kept, latest);
-    edit(stored, { edits, conflicts: kept.conflicts, incomplete: kept.incomplete });
+    const { stored, draft } = restore(kind, kept, latest);
+    edit(stored, draft);
     if (kept.tried) editor?.markTried(kept.address);
     dispatchEvent(new Event(draftsSettled)); // the server may have these edits by now
   };
@@ -164,10 +166,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
   const owner = stored.project ? `in project ${stored.project}, ` : "";
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
 
-  const confirmDeletion = async () => {
-    if (await mayEndCanary("Delete", kind, key)) await remove(kind, stored, deleted);
-  };
-
   return headOf(
     kind.name,
     nameOf(kind, stored),
@@ -176,6 +174,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
     ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
     kind.name === "collection" && action(["document", ...key], "Documents"),
     action(["history", kind.name, ...key], "History"),
-    mayWriteKind(kind.name, key[0]) && actionButton("Delete", confirmDeletion),
+    mayWriteKind(kind.name, key[0]) && actionButton("Delete", () => remove(kind, stored, deleted)),
   );
 }
