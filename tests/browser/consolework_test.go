@@ -261,6 +261,12 @@ func workLostResponse(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".problems", "not saved yet")
 	p.save()
 	want(t, get(t, c, "consumer/default/lost"), `"plan":"gold"`)
+
+	p.press("button", "Delete")
+	p.see("dialog .commands", "lost")
+	p.interceptSave(`async (send) => { await send(); throw new TypeError("Failed to fetch") }`)
+	p.press("dialog button", "Delete")
+	p.see(".notice", "Consumer lost is deleted")
 }
 
 func workNotices(t *testing.T, c *harness.Caddy, p page) {

@@ -1,5 +1,6 @@
 import { mayEndCanary, type Target } from "../candidate/running.ts";
 import { actionButton } from "../shared/action.ts";
+import { ApiError, api, data, type Finding } from "../shared/api.ts";
 import { dependents } from "../shared/dependents.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
@@ -39,7 +40,7 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
     try {
       if (!(await mayEndCanary("Delete", targets))) return;
 
-      const { warnings } = await apply(toDelete.map(deleteOperation));
+      const warnings = await sendDeletion(kind, resource, toDelete);
       dialog.close();
       deleted();
       tell(`${title(kind.name)} ${nameOf(kind, resource)} is deleted.`, warnings);
@@ -61,6 +62,23 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
     deleteButton.disabled = false;
   } catch (error) {
     fill(problem, (error as Error).message);
+  }
+}
+
+/** Deletes a resource with its dependents, and returns the warnings. It is no error if the resource is gone. */
+async function sendDeletion(kind: Kind, resource: Resource, toDelete: Dependent[]): Promise<Finding[]> {
+  try {
+    return (await apply(toDelete.map(deleteOperation))).warnings;
+  } catch (error) {
+    // The response may have been lost, to this attempt or to an earlier one.
+    const lookupError = await data(api(kind.name, ...keyOf(kind, resource))).then(
+      () => undefined,
+      (cause: ApiError) => cause,
+    );
+    if (lookupError?.status === 404) return [];
+
+    const isUnknown = error instanceof ApiError && error.inconclusive && lookupError;
+    throw isUnknown ? new Error(`It is not known whether the ${kind.name} was deleted. ${error.message}`) : error;
   }
 }
 
