@@ -1,6 +1,7 @@
 package http1
 
 import (
+	"errors"
 	"net"
 	"testing"
 	"time"
@@ -30,4 +31,44 @@ func TestOldConnectionsAreNotTaken(t *testing.T) {
 	}
 
 	i.close()
+}
+
+func TestFullPoolClosesTheLongestIdle(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close() //nolint:errcheck // the test ends
+
+	pool := &idlePool{maxPerHost: 2, maxTotal: 2, conns: map[string][]*conn{}}
+	defer pool.close()
+	put := func(host string, idleFor time.Duration) *conn {
+		nc, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newConn(nil, host, nc)
+		pool.put(c)
+		c.idleSince = c.idleSince.Add(-idleFor)
+		return c
+	}
+
+	// Connections that have left the pool do not count.
+	put("swept", 0).close()
+	pool.sweep()
+	put("taken", 0)
+	pool.take("taken").close()
+
+	put("old", time.Minute)
+	oldest := put("oldest", time.Hour)
+	put("new", 0)
+
+	if err := oldest.netConn.Close(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("closing the longest idle connection: got the error %v, want %v", err, net.ErrClosed)
+	}
+	for host, want := range map[string]int{"oldest": 0, "old": 1, "new": 1} {
+		if got := len(pool.conns[host]); got != want {
+			t.Errorf("the host %q has %d idle connections, want %d", host, got, want)
+		}
+	}
 }
