@@ -158,7 +158,7 @@ func (d *lazyDecoder) wrap(err error) error {
 	return fmt.Errorf("decode %s: %w", d.coding, err)
 }
 
-// decodedSource returns the decompressed body of a fetched response. net/http decodes only gzip, and only if it
+// decodedSource returns the decompressed body of a fetched response. A transport decodes only gzip, and only if it
 // requested gzip itself, so the other cases are handled here. Partial content and bodies with an unsupported coding are
 // left encoded and keep their Content-Encoding header.
 func decodedSource(vm *js.VM, x *exchange) *source {
