@@ -27,6 +27,10 @@ func TestEncodingGlobals(t *testing.T) {
 			Code: `return [atob("aGVsbG8="), atob("aGVs bG8"), atob(""), atob("/wA=").charCodeAt(0)]`,
 			Want: `["hello","hello","",255]`,
 		},
+		"atob with whitespace": {Code: `return atob(" a\tG\nV\fs\rbG8 =\n")`, Want: `"hello"`},
+		"atob with other whitespace": {
+			Code: `atob("aGVs\vbG8")`, Err: `InvalidCharacterError: atob: the string is not valid base64`,
+		},
 		"atob of nonsense": {
 			Code: `atob("a*b")`, Err: `InvalidCharacterError: atob: the string is not valid base64`,
 		},
