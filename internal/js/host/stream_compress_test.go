@@ -25,6 +25,31 @@ const join = async (s) => Uint8Array.from((await all(s)).flatMap((c) => [...c]))
 			return list`,
 			Want: `[[true,50002,"é"],[true,50002,"é"],[true,50002,"é"]]`,
 		},
+		"large chunks": { // of 32 KiB, and one with the header
+			Code: `let seed = 1;
+			const noise = new Uint8Array(40000).map(() => (seed = seed * 48271 % 2147483647) % 64);
+			return (await all(sends(noise).pipeThrough(new CompressionStream("gzip")))).length <= 3`,
+			Want: `true`,
+		},
+		"a compressor keeps nothing of earlier streams": {
+			Code: `const list = [];
+			for (const format of ["gzip", "deflate", "deflate-raw"]) {
+				const compress = (text) => join(sends(bytes(text)).pipeThrough(new CompressionStream(format)));
+				const text = Array.from({ length: 300 }, (_, i) => i * i).join();
+				const first = String(await compress(text));
+
+				const canceled = new CompressionStream(format), writer = canceled.writable.getWriter();
+				writer.write(bytes("secret")).catch(() => {});
+				const closed = writer.close().catch(() => {});
+				await canceled.readable.cancel();
+				await closed;
+
+				const [again] = await Promise.all([compress(text), compress("other" + text)]);
+				list.push(String(again) === first);
+			}
+			return list`,
+			Want: `[true,true,true]`,
+		},
 		"written before it is read": {
 			Code: `const c = new CompressionStream("gzip"), w = c.writable.getWriter(); w.write(bytes("x")); w.close(); return (await join(c.readable)).slice(0, 2)`,
 			Want: `{"0":31,"1":139}`,
