@@ -3,6 +3,7 @@ package validate
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"maps"
@@ -258,43 +259,21 @@ func (s *partSchema) checkJSON(body []byte) []violation {
 	if violations := s.check(body); violations != nil {
 		return violations
 	}
-	if err := checkDuplicateMembers(json.NewDecoder(bytes.NewReader(body))); err != nil {
+	if err := checkDuplicateMembers(body); err != nil {
 		return []violation{{"body", err.Error()}}
 	}
 	return nil
 }
 
-// checkDuplicateMembers reads one value, and rejects it if an object has a member twice: some programs read the first
-// one, others the last. The JSON must have been validated, which also bounds the depth of the recursion.
-func checkDuplicateMembers(dec *json.Decoder) error {
-	token, err := dec.Token()
-	if err != nil {
-		return err
-	}
+// checkDuplicateMembers rejects JSON in which an object has a member twice: some programs read the first one, others
+// the last.
+func checkDuplicateMembers(data []byte) error {
+	// The decoder reads a bytes.Buffer in place. Without the option, it would also reject half of a surrogate pair.
+	_, err := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowInvalidUTF8(true)).ReadValue()
 
-	isObject := token == json.Delim('{')
-	if !isObject && token != json.Delim('[') {
-		return nil
+	syntaxErr, ok := errors.AsType[*jsontext.SyntacticError](err)
+	if ok && errors.Is(err, jsontext.ErrDuplicateName) {
+		return fmt.Errorf("must not have %.100q twice in an object", syntaxErr.JSONPointer.LastToken())
 	}
-
-	members := map[string]bool{}
-	for dec.More() {
-		if isObject {
-			key, err := dec.Token()
-			if err != nil {
-				return err
-			}
-			name := key.(string) //nolint:forcetypeassert // of an object
-			if members[name] {
-				return fmt.Errorf("must not have %.100q twice in an object", name)
-			}
-			members[name] = true
-		}
-		if err := checkDuplicateMembers(dec); err != nil {
-			return err
-		}
-	}
-
-	_, err = dec.Token() // the closing delimiter
 	return err
 }

@@ -382,7 +382,7 @@ func (d fieldDecoder) decodeJSON(text string) any {
 		d.addViolation("must be JSON")
 		return nil
 	}
-	if err := checkDuplicateMembers(json.NewDecoder(strings.NewReader(text))); err != nil {
+	if err := checkDuplicateMembers([]byte(text)); err != nil {
 		d.addViolation(err.Error())
 	}
 	return json.RawMessage(text)
