@@ -220,7 +220,7 @@ func tightenFormat(s *jsonschema.Schema, forRequests bool) {
 
 // check validates data, and returns the places where it does not match as joined *FieldError values.
 func (s *schema) check(data json.RawMessage) (err error) {
-	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(data))
+	doc, err := decodeInstance(data)
 	if err != nil {
 		return Invalid("data", "", "must be JSON: %s", err)
 	}
