@@ -47,7 +47,7 @@ type file struct {
 	// bundles caches bundled modules, so that each gateway of the file need not bundle them again.
 	bundles   npm.Cache
 	bundlesMu sync.Mutex
-	// scripts does the same for compiling. The engine of the tests has other host modules, and cannot use it.
+	// scripts is [Runner.Scripts]. The engine of the tests has other host modules, and cannot use it.
 	scripts *js.ScriptCache
 }
 
@@ -87,7 +87,6 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 		return err
 	}
 
-	f.scripts = js.NewScriptCache()
 	engine := f.newEngine()
 	limits := js.Limits{CPU: timeout, Timeout: timeout}
 	entry := fmt.Sprintf("import %q;\nexport { %s } from %q;\n", "./"+source.Name, test.Run, test.Runner().Name)

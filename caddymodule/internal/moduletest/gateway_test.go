@@ -1,12 +1,11 @@
 package moduletest
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
@@ -24,27 +23,51 @@ func TestGatewaysShareCodeButNoState(t *testing.T) {
 			expect(await (await b.fetch("/")).text()).toBe("b1");
 		});`
 
-	dir := t.TempDir()
-	f := &file{path: filepath.Join(dir, "m.test.ts"), dir: dir, log: zap.NewNop()}
-	if err := os.WriteFile(f.path, []byte(code), 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	defer f.close()
-	if err := f.load(t.Context(), time.Minute); err != nil {
-		t.Fatalf("loading the file: %v", err)
-	}
-	if _, err := f.listTests(t.Context()); err != nil {
-		t.Fatalf("listing its tests: %v", err)
-	}
-	if err := f.runTest(t.Context(), 0); err != nil {
-		t.Fatalf("running its test: %v", err)
+	// The second file must count from 1 again.
+	runner := Runner{Timeout: time.Minute, Scripts: js.NewScriptCache()}
+	for _, name := range []string{"first.test.ts", "second.test.ts"} {
+		mustPass(t, runner, writeFile(t, t.TempDir(), name, code))
 	}
 
 	// This engine has no host modules, so it accepts the import only if the gateways have left their code in the cache.
 	engine := js.NewEngine(js.Options{})
-	engine.UseScriptCache(f.scripts)
+	engine.UseScriptCache(runner.Scripts)
 	if _, err := engine.Compile(t.Context(), []js.Source{{Name: "m", Code: []byte(module)}}, js.Limits{}); err != nil {
-		t.Errorf("compiling the module again: got %v, want the code from the file's cache", err)
+		t.Errorf("compiling the module again: got %v, want the code from the runner's cache", err)
+	}
+}
+
+func TestSharedCodeFollowsEdits(t *testing.T) {
+	dir := t.TempDir()
+	writeFile(t, dir, "m.ts", `import { word } from "./word.ts";
+		export const requestHandler = () => new Response(word);`)
+
+	runner := Runner{Timeout: time.Minute, Scripts: js.NewScriptCache()}
+	for _, word := range []string{"before", "after"} {
+		writeFile(t, dir, "word.ts", fmt.Sprintf("export const word = %q;", word))
+		mustPass(t, runner, writeFile(t, dir, "m.test.ts", `import { expect, gateway, test } from "dgate/test";
+			const gw = gateway({
+				modules: [{ name: "m", payloadFile: "m.ts" }], routes: [{ name: "r", paths: ["/"], modules: ["m"] }],
+			});
+			test("word", async () => expect(await (await gw.fetch("/")).text()).toBe("`+word+`"));`))
+	}
+}
+
+// writeFile writes a file, and returns its path.
+func writeFile(t *testing.T, dir, name, content string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// mustPass runs a file that has one test.
+func mustPass(t *testing.T, runner Runner, path string) {
+	t.Helper()
+	got := runner.Run(t.Context(), path)
+	if got.Err != nil || len(got.Tests) != 1 || got.Tests[0].Err != nil {
+		t.Fatalf("got %+v, want one test that passes", got)
 	}
 }

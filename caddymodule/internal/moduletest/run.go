@@ -28,6 +28,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/test"
 )
 
@@ -42,6 +43,9 @@ type Runner struct {
 	Env map[string]string
 	// AdviceForUnset says how to supply a variable that resources use and Env lacks. It may be nil.
 	AdviceForUnset func(name string) string
+	// Scripts lets all gateways share the compiled code of their modules, which it finds by their content. It may be
+	// nil.
+	Scripts *js.ScriptCache
 }
 
 // Result is the result of one test.
@@ -66,7 +70,14 @@ type File struct {
 func (r Runner) Run(ctx context.Context, path string) (result File) {
 	began := time.Now()
 	core, logs := observer.New(zap.DebugLevel)
-	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core), env: r.Env, adviceForUnset: r.AdviceForUnset}
+	f := &file{
+		path:           path,
+		dir:            filepath.Dir(path),
+		log:            zap.New(core),
+		env:            r.Env,
+		adviceForUnset: r.AdviceForUnset,
+		scripts:        r.Scripts,
+	}
 	result.Path = path
 	defer func() {
 		if err := f.close(); result.Err == nil {
