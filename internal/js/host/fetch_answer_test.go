@@ -22,7 +22,7 @@ import (
 
 // call runs a snippet with a variable request, if that is given, and returns the run
 // after it has settled, with what it has returned.
-func call(t *testing.T, host hosttest.Host, request *fetch.RequestInit, code string) (*js.VM, *js.Run, goja.Value) {
+func call(t testing.TB, host hosttest.Host, request *fetch.RequestInit, code string) (*js.VM, *js.Run, goja.Value) {
 	t.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: host.Modules, Globals: host.Globals})
 	src := js.Source{

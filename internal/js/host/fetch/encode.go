@@ -3,8 +3,10 @@ package fetch
 import (
 	"bytes"
 	"compress/gzip"
+	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -19,6 +21,9 @@ const (
 	zstdSkippable = "\x2a\x4d\x18" // bytes 1 to 3 of a zstd skippable frame; byte 0 varies
 )
 
+// gzipWriters holds idle compressors. Creating one takes longer than compressing a small body.
+var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }}
+
 // encoder makes a response body consistent with its Content-Encoding, by compressing the body or removing the header if
 // necessary. Any change to the Answer's Header or Size happens before the first call of emit.
 type encoder struct {
@@ -28,7 +33,7 @@ type encoder struct {
 
 	head       []byte // the first bytes, buffered until there are enough to detect the format
 	decided    bool
-	compressor *gzip.Writer // nil if the body is passed through unchanged
+	compressor *gzip.Writer // nil if the body is passed through unchanged, or has ended
 	compressed bytes.Buffer
 	release    func() // returns the compressor's memory; nil unless that is borrowed
 }
@@ -84,6 +89,12 @@ func (e *encoder) compress(p []byte, last bool) []byte {
 			_ = e.compressor.Flush()
 		}
 	})
+
+	if last {
+		e.compressor.Reset(io.Discard) // or the pool would keep e and its VM alive
+		gzipWriters.Put(e.compressor)
+		e.compressor = nil
+	}
 	return e.compressed.Bytes()
 }
 
@@ -102,7 +113,8 @@ func (e *encoder) chooseEncoding(head []byte) {
 		// names a coding that this package cannot produce.
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
-		e.compressor = gzip.NewWriter(&e.compressed)
+		e.compressor = gzipWriters.Get().(*gzip.Writer)
+		e.compressor.Reset(&e.compressed)
 		a.Size = -1 // the compressed size is unknown
 	}
 }
