@@ -75,8 +75,6 @@ func writeTrailers(w http.ResponseWriter, trailers http.Header, announced int) {
 	}
 }
 
-var copyBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
-
 // copyBody copies a response body, and flushes every write of a streamed one.
 func copyBody(w http.ResponseWriter, res *http.Response) error {
 	var dst io.Writer = w
@@ -91,13 +89,13 @@ func copyBody(w http.ResponseWriter, res *http.Response) error {
 		dst = flusher
 	}
 
-	buf := copyBuffers.Get().(*[32 << 10]byte)
-	defer copyBuffers.Put(buf)
+	buf := newCopyBuffer()
+	defer buf.release()
 
 	for {
-		n, err := res.Body.Read(buf[:])
+		n, err := res.Body.Read(buf.bytes())
 		if n > 0 {
-			if _, err := dst.Write(buf[:n]); err != nil {
+			if _, err := dst.Write(buf.bytes()[:n]); err != nil {
 				return fmt.Errorf("writing: %w", err)
 			}
 		}
@@ -107,6 +105,7 @@ func copyBody(w http.ResponseWriter, res *http.Response) error {
 		if err != nil {
 			return fmt.Errorf("reading: %w", err)
 		}
+		buf.adapt(n)
 	}
 }
 
