@@ -64,7 +64,12 @@ func (f *frame) attachClientBody(init *fetch.RequestInit, r *http.Request) {
 		deleteEncodingHeaders(init.Header)
 		delete(init.Header, "Content-Length")
 	}
-	init.Body = clientBody{body, js.WaitsOf(f.vm)}
+
+	var waits *js.Waits
+	if r.ContentLength != 0 { // most requests have no body to wait for, and their hooks may need no clock
+		waits = js.WaitsOf(f.vm)
+	}
+	init.Body = clientBody{body, waits}
 	init.TooLargeError = bodyTooLargeError("request", f.scope.info.MaxBody)
 }
 
