@@ -42,6 +42,16 @@ func TestServiceWithoutConnections(t *testing.T) {
 			Err:  "TypeError: dial tcp " + nobody + ": fetch: connections are disabled on this server",
 		},
 		"another": {Code: `await service("x").fetch("/")`, Err: `TypeError: service("x").fetch: unknown`},
+		"after many other names": {
+			Code: `for (let i = 0; i < 100; i++) service("x" + i); await service("x99").fetch("/")`,
+			Err:  `TypeError: service("x99").fetch: unknown`,
+		},
+		"a Request keeps its headers": {
+			Code: `const request = new Request("http://a.example/two", { headers: { Te: "trailers" } });
+				await (await fetch(request)).text();
+				return [...request.headers]`,
+			Want: `[["te","trailers"]]`,
+		},
 		"no name": {
 			Code: `service()`, Err: "TypeError: service: expected the name of a service, a string, got undefined",
 		},

@@ -70,6 +70,10 @@ func (r *Request) replaceBody(callerName string, v goja.Value, options *goja.Obj
 // correctIncomingHeaders makes the headers that were copied from ctx.request() describe the bytes that r sends. One
 // with another value, such as a digest that the script has computed, stays.
 func (r *Request) correctIncomingHeaders() {
+	if r.incoming == nil {
+		return
+	}
+
 	for _, header := range r.incoming.Headers {
 		if !r.hasHeaderValue(header.Name, header.OnRequest) {
 			continue

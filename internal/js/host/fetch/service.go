@@ -51,17 +51,39 @@ func (c *Client) Service() js.Export {
 		_ = obj.DefineDataPropertySymbol(
 			serviceNameSymbol, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
 		)
-		_ = obj.Set("fetch", vm.NewFunction("fetch", 2, func(call goja.FunctionCall) goja.Value {
-			return c.send(vm, func() (*Request, *service) { return c.readServiceRequest(vm, name, call) })
-		}))
+		_ = obj.Set("fetch", c.serviceFetch(vm, name))
 		return obj
 	})
 }
 
-// readServiceRequest parses the arguments of service(name).fetch, and throws if they are invalid. It returns the
-// request, with its URL moved below the service's base URL, and the service.
-func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
+// serviceFetchesKey is the [js.VM.CachedValue] key of a VM's functions service(name).fetch, by name.
+type serviceFetchesKey struct{}
+
+// serviceFetch returns the function service(name).fetch. The VM keeps it, because functions are costly to create.
+func (c *Client) serviceFetch(vm *js.VM, name string) *goja.Object {
+	newCache := func(*js.VM) any { return map[string]*goja.Object{} }
+	cache := vm.CachedValue(serviceFetchesKey{}, newCache).(map[string]*goja.Object)
+	if fetch := cache[name]; fetch != nil {
+		return fetch
+	}
+
+	name = strings.Clone(name) // it may be a part of a large string
 	funcName := "service(" + strconv.Quote(name) + ").fetch"
+	fetch := vm.NewFunction("fetch", 2, func(call goja.FunctionCall) goja.Value {
+		return c.send(vm, func() (*Request, *service) { return c.readServiceRequest(vm, funcName, name, call) })
+	})
+
+	// A script may take the name from its client, so the cache is bounded.
+	const maxNames, maxNameLength = 32, 128
+	if len(cache) < maxNames && len(name) <= maxNameLength {
+		cache[name] = fetch
+	}
+	return fetch
+}
+
+// readServiceRequest parses the arguments of service(name).fetch, and throws if they are invalid. It returns the
+// request, with its URL moved below the service's base URL, and the service. funcName begins the messages of errors.
+func (c *Client) readServiceRequest(vm *js.VM, funcName, name string, call goja.FunctionCall) (*Request, *service) {
 	input := call.Argument(0)
 	namespace := native.RequireNamespace(vm, funcName)
 
