@@ -31,6 +31,10 @@ func BenchmarkChangeJSON(b *testing.B) {
 		{"redact", `b => b.items.map(({ sku, ...item }) => item)`},
 		{"sum", `b => b.items.reduce((sum, i) => sum + i.price * i.count, 0)`},
 		{"sort", `b => b.items.sort((x, y) => x.price - y.price)`},
+		{"filter", `b => b.items.filter(i => i.active && i.price > 40)`},
+		{"pattern", `b => b.items.map(({ id, name, price }) => ({ id, name, cents: Math.round(price * 100) }))`},
+		{"loop", `b => { for (const i of b.items) { delete i.sku; i.total = i.price * i.count } return b }`},
+		{"ordinary", `b => Array.from(b.items, (_, id) => ({ id })).map(i => ({ key: i.id })).length`},
 		{"spread", `b => ({ ...b, items: b.items.map(i => ({ ...i, seen: true })) })`},
 	} {
 		for _, kb := range []int{2, 10, 200} {

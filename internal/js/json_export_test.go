@@ -20,6 +20,15 @@ func NewJSONTestVM(t *testing.T, globals ...Global) func() (vm *VM, done func())
 	}
 }
 
+// FunctionInModule compiles an expression as part of a module, and returns the function that it evaluates to.
+func FunctionInModule(tb testing.TB, code string, globals ...Global) (*VM, goja.Callable) {
+	tb.Helper()
+	e := NewEngine(Options{Hooks: testHooks, Globals: globals})
+	vm := newTestVM(tb, e, unhurried, "globalThis.fn = "+code+"; export const requestHandler = () => {}")
+	fn, _ := goja.AssertFunction(vm.rt.Get("fn"))
+	return vm, fn
+}
+
 // ParseLazyFrom is ParseJSON with another size from which values are lazy.
 func (vm *VM) ParseLazyFrom(text string, size int) (goja.Value, error) {
 	c := vm.codec()

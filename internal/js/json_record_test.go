@@ -194,3 +194,33 @@ func TestReadingRecordsRaisesCPULimit(t *testing.T) {
 		}
 	}
 }
+
+// Each of these scripts makes 15 or more allocations per item if the items get proxies.
+func TestCallbacksNeedNoObjectPerItem(t *testing.T) {
+	const items = 400
+	const maxPerItem = 12
+	data := []byte(pageOf(items * 250))
+	for _, code := range []string{
+		`l.map(i => ({ id: i.id, tags: i.tags, city: i.seller.city }))`,
+		`l.map(function (i) { const next = i["count"] + 1; return { name: i?.name, next } })`,
+		`l.map(i => i.active ? { ...i, seen: true } : i)`,
+		`l.map(({ sku, ...rest }) => rest)`,
+		`l.map(i => { const { sku, ...rest } = i; return rest })`,
+		`l.map(i => { delete i.sku; return i })`,
+		`l.map(({ count }) => ({ twice: 2 * count }))`,
+		`l.filter(i => i.active).map(i => ({ id: i.id }))`,
+		`l.forEach(i => { i.seen = true })`,
+		`l.reduce((sum, i) => sum + i.count, 0)`,
+		`l.sort((a, b) => a.count - b.count)`,
+	} {
+		vm, change := compiledChange(t, "({ items: l }) => "+code)
+		allocs := testing.AllocsPerRun(2, func() {
+			if _, err := vm.Stringify(must(change(nil, must(vm.ParseBody(data))))); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if got := allocs / items; got > maxPerItem {
+			t.Errorf("%s: got %.1f allocations per item, want at most %d", code, got, maxPerItem)
+		}
+	}
+}

@@ -74,6 +74,14 @@ func (r *Realm) checkElements(name string, call *goja.FunctionCall) {
 	r.CheckLengthProperty(name, call.This)
 }
 
+// checkArrayLike is checkElements for methods that need the check only on array-like objects. On a huge sparse array,
+// they can be interrupted, because reading a missing element calls lazyBuiltins.Get.
+func (r *Realm) checkArrayLike(name string, call *goja.FunctionCall) {
+	if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
+		r.CheckLengthProperty(name, obj)
+	}
+}
+
 // keepSortStable wraps the comparator of a sort. goja reads the result -0, as from -1 * (a - b), as "less", which would
 // reverse equal elements.
 func (r *Realm) keepSortStable(_ string, call *goja.FunctionCall) {

@@ -49,6 +49,44 @@ func (r *Realm) addLazyArrayFastPath(o *goja.Object, name string, parseAllElemen
 	})
 }
 
+// withCursors is like [withCheck], for the array methods that can run a callback on a lazily parsed JSON array without
+// creating an object for each item.
+func withCursors(check func(r *Realm, name string, call *goja.FunctionCall), names ...string) []builtinLimit {
+	install := func(r *Realm, o *goja.Object, name string) error {
+		original := jsval.NativeFunc(o.Get(name))
+		sorts := name == "sort" || name == "toSorted"
+
+		return r.defineMethod(o, name, 1, func(call goja.FunctionCall) goja.Value {
+			check(r, name, &call)
+			if obj, ok := call.This.(*goja.Object); ok && obj.ExportType() == jsval.ProxyType {
+				if result := r.host.JSONCodec().RunArrayMethod(name, call, r.readerOf); result != nil {
+					return result
+				}
+			}
+
+			if sorts {
+				r.keepSortStable(name, &call)
+			}
+			return original(call)
+		})
+	}
+
+	limits := make([]builtinLimit, len(names))
+	for i, name := range names {
+		limits[i] = builtinLimit{name: name, install: install}
+	}
+	return limits
+}
+
+// readerOf returns what the compiler has found out about a callback. goja links a function to its code only by the
+// source text, which is also all that the finding depends on.
+func (r *Realm) readerOf(callback goja.Value) jsjson.Reader {
+	if obj, ok := callback.(*goja.Object); !ok || !isFunction(obj) || obj.ExportType() == jsval.ProxyType {
+		return jsjson.Reader{}
+	}
+	return r.script.Readers[r.functionSource(goja.FunctionCall{This: callback}).String()]
+}
+
 // addLazyObjectFastPath wraps Object.keys, Object.values or Object.entries with a fast path for records, the objects
 // that package jsjson parses lazily.
 func (r *Realm) addLazyObjectFastPath(o *goja.Object, name string) error {

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // builtinLimit adds a size limit to a built-in that can produce a huge result from a small input. Such a built-in
@@ -79,19 +81,13 @@ var builtinLimits = map[string][]builtinLimit{
 		},
 		withCheck((*Realm).checkKeys, "keys"),
 		withCheck((*Realm).checkConcat, "concat"),
-		withCheck((*Realm).checkElements, "fill", "map", "toReversed", "toSpliced", "with"),
-		withCheck(func(r *Realm, name string, call *goja.FunctionCall) {
-			r.checkElements(name, call)
-			r.keepSortStable(name, call)
-		}, "sort", "toSorted"),
-		// Check the length only for array-like objects. On a huge sparse array, these methods can be interrupted,
-		// because reading a missing element calls lazyBuiltins.Get.
-		withCheck(func(r *Realm, name string, call *goja.FunctionCall) {
-			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
-				r.CheckLengthProperty(name, obj)
-			}
-		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
-			"reduceRight", "some"),
+		withCheck((*Realm).checkElements, "fill", "toReversed", "toSpliced", "with"),
+		withCheck(
+			(*Realm).checkArrayLike,
+			"every", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "reduceRight", "some",
+		),
+		withCursors((*Realm).checkArrayLike, "filter", "forEach", "reduce"),
+		withCursors((*Realm).checkElements, "map", "sort", "toSorted"),
 		// These work directly on the elements of a lazily parsed JSON array. With true, they first parse all elements.
 		lazyArrayFastPaths(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
 		lazyArrayFastPaths(false, "includes", "indexOf", "lastIndexOf", "slice"),
@@ -141,6 +137,8 @@ func (r *Realm) installLimits() error {
 	objectProto := r.rt.NewObject().Prototype()
 	functionProto := r.rt.ToValue(r.flat).(*goja.Object).Prototype() // r.flat is an arbitrary function
 	errorProto, _ := r.Original("Error").Get("prototype").(*goja.Object)
+
+	r.functionSource = jsval.NativeFunc(functionProto.Get("toString"))
 
 	errs := []error{
 		r.installLimitsLazily(stringProto, builtinLimits["String.prototype"]),

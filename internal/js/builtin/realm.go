@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
@@ -81,6 +82,8 @@ type Realm struct {
 	heapLimit   uint64
 	stackLimit  int
 	interrupted *atomic.Bool
+
+	functionSource jsval.Func // the original Function.prototype.toString
 
 	// These record what has been installed so far.
 	lazyBuiltins           []*lazyBuiltins           // one per object with limited built-ins

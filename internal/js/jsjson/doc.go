@@ -10,8 +10,12 @@
 //   - An item of a lazy array is a record, which keeps its text and shares its keys with similar items (record*.go).
 //     Rest and spread copy a record without parsing it. Its size and keys are limited, which makes it much cheaper.
 //
-// [Codec.Write] serializes all three (write*.go). digits.go preserves numbers that a float64 cannot hold, and wtf8.go
-// lone surrogates. The engine's limits apply through [Host].
+// Array methods such as map and sort give their callback one cursor in place of an object for each record, if the
+// compiler has found that the callback cannot tell (list.go, cursor.go). An object literal that it returns becomes a
+// record too (row.go).
+//
+// [Codec.Write] serializes all three forms (write*.go). digits.go preserves numbers that a float64 cannot hold, and
+// wtf8.go lone surrogates. The engine's limits apply through [Host].
 //
 // The tests are in package js, because they need its compiler and limits.
 package jsjson

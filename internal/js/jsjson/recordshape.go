@@ -21,8 +21,8 @@ type shape struct {
 	unchanged  bool           // whether the keys and values are exactly those of the text
 }
 
-// isShapeKey reports whether a record can have key. Such a key needs no escaping and has no special meaning or order.
-func isShapeKey(key string) bool {
+// IsRecordKey reports whether a record can have key. Such a key needs no escaping and has no special meaning or order.
+func IsRecordKey(key string) bool {
 	if len(key) > maxShapeKeyLength || key == "__proto__" || key == "toJSON" {
 		return false
 	}
@@ -37,12 +37,22 @@ func (s *shape) find(key string) int {
 	return slices.Index(s.keys, key)
 }
 
+// slotInText returns the slot of a key whose value is in the record's text.
+func (s *shape) slotInText(key string) (slot int, ok bool) {
+	i := s.find(key)
+	if i < 0 || s.slots[i] < 0 {
+		return 0, false
+	}
+	return s.slots[i], true
+}
+
 // shapeCache holds a Codec's recent shapes. Shapes do not point to each other, so a record that a script keeps retains
 // only its own.
 type shapeCache struct {
 	parsed  map[string]*shape // by signature; nil if a record cannot have those keys
 	derived map[shapeChange]*shape
-	size    int // keys in both maps
+	layouts map[rowChange]*rowLayout
+	size    int // keys in all the maps
 }
 
 // shapeChange describes how one shape derives from another.
@@ -64,7 +74,11 @@ const (
 // newShape returns a shape, and makes room for it in the cache: a full cache is emptied.
 func (c *shapeCache) newShape(keys []string, slots []int) *shape {
 	if c.parsed == nil || c.size+len(keys) >= maxShapeKeys {
-		*c = shapeCache{parsed: map[string]*shape{}, derived: map[shapeChange]*shape{}}
+		*c = shapeCache{
+			parsed:  map[string]*shape{},
+			derived: map[shapeChange]*shape{},
+			layouts: map[rowChange]*rowLayout{},
+		}
 	}
 	c.size += len(keys) + 1
 
@@ -91,7 +105,7 @@ func (c *shapeCache) forSignature(signature []byte) *shape {
 	s.unchanged = true
 	for i, key := range keys {
 		s.slots[i] = i
-		if !isShapeKey(key) || s.find(key) != i {
+		if !IsRecordKey(key) || s.find(key) != i {
 			s = nil
 			break
 		}
