@@ -16,7 +16,7 @@ func TestLazyArrayEditsBypassTraps(t *testing.T) {
 		allocs := func(array goja.Value) float64 { return testing.AllocsPerRun(3, func() { must(edit(nil, array)) }) }
 		if lazy, ordinary := allocs(
 			must(vm.ParseJSON([]byte(text))),
-		), allocs(must(vm.codec().ParseText(text))); lazy > ordinary+100 {
+		), allocs(must(vm.codec().ParseText(text, true))); lazy > ordinary+100 {
 			t.Errorf("%s: %v allocations, and %v in an ordinary array", code, lazy, ordinary)
 		}
 	}

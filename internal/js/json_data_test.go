@@ -157,7 +157,7 @@ func TestNumberConversions(t *testing.T) {
 		literal := strconv.FormatFloat(f, "fe"[r.IntN(2)], r.IntN(18)-1, 64)
 		f, _ = strconv.ParseFloat(literal, 64)
 		want := vm.rt.ToValue(f)
-		if got := must(vm.codec().ParseText(literal)); !got.SameAs(want) {
+		if got := must(vm.codec().ParseText(literal, true)); !got.SameAs(want) {
 			t.Fatalf("%s is parsed as %v", literal, got)
 		}
 		if got, _ := vm.Stringify(want); string(got) != want.String() {
@@ -282,6 +282,7 @@ func TestJSONWorkIsLimited(t *testing.T) {
 
 	for name, code := range map[string]string{
 		"reading":        `for (;;) read()`,
+		"JSON.parse":     `const text = JSON.stringify(read()); for (;;) JSON.parse(text)[1]`,
 		"writing":        `const b = read(); for (;;) write(b)`,
 		"toJSON":         `write([read(), { toJSON() { for (;;); } }])`,
 		"after an error": `try { write([read(), 1n]) } catch {} for (;;);`,

@@ -29,9 +29,9 @@ func FunctionInModule(tb testing.TB, code string, globals ...Global) (*VM, goja.
 	return vm, fn
 }
 
-// ParseLazyFrom is ParseJSON with another size from which values are lazy.
+// ParseLazyFrom is ParseJSON with another size from which values are lazy, also in later calls of JSON.parse.
 func (vm *VM) ParseLazyFrom(text string, size int) (goja.Value, error) {
 	c := vm.codec()
-	c.MinLazySize, c.MinRecordSize = size, size/8
+	c.MinLazySize, c.MinRecordSize, c.MinLazyText = size, size/8, size
 	return c.Parse([]byte(text), size%2 == 0)
 }

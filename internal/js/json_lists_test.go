@@ -54,6 +54,7 @@ var listScripts = grammar{
 		`m = «list».filter(i => «value»)`, `«list».forEach(«callback»)`, `«change»`,
 		`kept.push(«list».reduce((s, i, n) => { «effect»; return [s, «result»] }, 0))`,
 		`kept.push(«list».reduce((s, i) => «value» ? s : i, 0))`,
+		`m = structuredClone(«list»)`, `kept.push(structuredClone([b, m, l[0], kept]))`,
 		`m = «list».sort(«comparator»)`, `m = «list».toSorted(«comparator»)`,
 		`{ const n = 1; for (let i of «list») { «effect»; kept.push(«result») } }`,
 		`for (const { a, o, ...r } of «list») kept.push(a, o, r)`,
@@ -137,7 +138,7 @@ const listDriver = `(scriptsWith) => {
 		return kind + "{" + keys.map((k) => String(k) + ":" + dump(v[k], seen)) + "}";
 	}
 
-	return (index, b) => {
+	return (index, text, b = JSON.parse(text)) => {
 		const kept = [], later = [];
 		const result = attempt(() => scripts[index](b, b.items, b.items, kept, later));
 		const all = [result, b, kept, later.map(attempt)];
@@ -146,7 +147,10 @@ const listDriver = `(scriptsWith) => {
 }`
 
 // listCase is a script, and the document that it runs on.
-type listCase struct{ script, document string }
+type listCase struct {
+	script, document string
+	parsesText       bool // whether the document comes from JSON.parse, and not from a body
+}
 
 // listProgram returns an expression for a function that runs the script with a given index on a document.
 func listProgram(cases []listCase) string {
@@ -169,7 +173,7 @@ func resultsInNode(t *testing.T, cases []listCase) (results []string) {
 	node := exec.CommandContext(t.Context(), "node", "--input-type=module")
 	node.Stderr = t.Output()
 	node.Stdin = strings.NewReader(fmt.Sprintf(
-		"const run = %s; console.log(JSON.stringify(%s.map((text, n) => run(n, JSON.parse(text)))))",
+		"const run = %s; console.log(JSON.stringify(%s.map((text, n) => run(n, text))))",
 		listProgram(cases), texts,
 	))
 	out, err := node.Output()
@@ -196,7 +200,10 @@ func compareWithNode(t *testing.T, cases []listCase) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := run(goja.Undefined(), vm.Runtime().ToValue(i), document)
+		if c.parsesText {
+			document = goja.Undefined()
+		}
+		got, err := run(goja.Undefined(), vm.Runtime().ToValue(i), vm.Runtime().ToValue(c.document), document)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -211,9 +218,49 @@ func TestListsAreAsInNode(t *testing.T) {
 	r := seedtest.Rand(1, 2)
 	cases := make([]listCase, mark.Sample(t, 400, 2000))
 	for i := range cases {
-		cases[i] = listCase{listScripts.expand(r, "«script»"), listDocuments.expand(r, "«document»")}
+		c := listCase{script: listScripts.expand(r, "«script»"), document: listDocuments.expand(r, "«document»")}
+		if i%2 == 0 { // unlike a body, JSON.parse rounds these numbers
+			c.parsesText = true
+			c.document = strings.NewReplacer("-7", "9007199254740993", "2.25", "1e999").Replace(c.document)
+		}
+		cases[i] = c
 	}
 	compareWithNode(t, cases)
+}
+
+func TestLargeTextsStayUnparsed(t *testing.T) {
+	vm, run := js.FunctionInModule(t, `(text) => {
+		const b = JSON.parse(text);
+		b[0].id++;
+		return JSON.stringify(structuredClone(b));
+	}`, clone.Global())
+	items := strings.Repeat(`,{"id":1,"tags":["a"]}`, 2000) + "]"
+	text := vm.Runtime().ToValue(`[{"id":1}` + items)
+
+	allocs := testing.AllocsPerRun(2, func() {
+		got, err := run(goja.Undefined(), text)
+		if want := `[{"id":2}` + items; err != nil || got.String() != want {
+			t.Fatalf("got %.50v, %v, want %.50s", got, err, want)
+		}
+	})
+	if allocs > 500 {
+		t.Errorf("got %v allocations for 2,000 items, want at most 500", allocs)
+	}
+}
+
+func TestLargeInvalidTextsKeepTheirErrors(t *testing.T) {
+	vm, message := js.FunctionInModule(t, `(text, reviver) => {
+		try { JSON.parse(text, reviver ? (_, v) => v : undefined) } catch (e) { return String(e) }
+	}`)
+	rt := vm.Runtime()
+	for _, end := range []string{``, `]`, `{"a":01}]`, `{"a":"\x"}]`, `{"a" 1}]`, `tru]`, `1]x`, "\"\n\"]"} {
+		text := rt.ToValue("[" + strings.Repeat(`{"id":1},`, 4000) + end)
+		got, _ := message(goja.Undefined(), text, rt.ToValue(false))
+		want, _ := message(goja.Undefined(), text, rt.ToValue(true)) // with a reviver, nothing is lazy
+		if !strings.HasPrefix(want.String(), "SyntaxError") || !got.SameAs(want) {
+			t.Errorf("text ending in %s: got %v, want the SyntaxError %v", end, got, want)
+		}
+	}
 }
 
 // TestRareListScripts has what the grammar seldom or never generates.
@@ -233,10 +280,13 @@ func TestRareListScripts(t *testing.T) {
 		`m = l.map(i => ({ x: { toJSON() { delete m[0].a } }, a: i.a }))`,
 		`l.sort((x, y) => (l.length = 0, x.n - y.n))`,
 		`l.sort((x, y) => x)`,
+		`m = structuredClone([l, l.filter(i => i.n), l.map(i => ({ ...i })), l[1].o])`,
+		`l[0].o.f = () => 1; const { o, ...r } = l[0]; kept.push(structuredClone(r)); m = structuredClone(l)`,
+		`l[0].up = l; l[1].me = l[1]; m = structuredClone(l); m[0].t.push(1)`,
 		`m = l.map(i => i).map(i => i.n ? { ...i } : i)`,
 		`class A { static *g(i) { yield i.n } }; m = l.map(A.g).map(g => [...g])`,
 	} {
-		cases = append(cases, listCase{script, document})
+		cases = append(cases, listCase{script: script, document: document})
 	}
 	compareWithNode(t, cases)
 }

@@ -54,7 +54,7 @@ func sameAsGoja(t *testing.T, vm *VM, parse, stringify func(goja.Value) (goja.Va
 	t.Helper()
 	in := vm.Runtime().ToValue(text)
 	want, wantErr := parse(in)
-	got, err := vm.codec().ParseText(in.String())
+	got, err := vm.codec().ParseText(in.String(), false)
 	if wantErr != nil && strings.Contains(wantErr.Error(), "cannot unmarshal number") {
 		wantErr = err // goja refuses what is Infinity for everybody else
 		want = got

@@ -12,7 +12,7 @@
 //
 // Array methods such as map and sort give their callback one cursor in place of an object for each record, if the
 // compiler has found that the callback cannot tell (list.go, cursor.go). An object literal that it returns becomes a
-// record too (row.go).
+// record too (row.go). structuredClone shares the text of what has not been parsed (clone.go).
 //
 // [Codec.Write] serializes all three forms (write*.go). digits.go preserves numbers that a float64 cannot hold, and
 // wtf8.go lone surrogates. The engine's limits apply through [Host].

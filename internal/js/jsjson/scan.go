@@ -2,6 +2,7 @@ package jsjson
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,6 +13,9 @@ const (
 	// only minLazySize/8 bytes toward the size of its container. As a result, a small object that wraps a long list is
 	// parsed eagerly.
 	minLazySize = 512
+	// minLazyText is the size in bytes from which the input of JSON.parse is parsed lazily. Libraries call it on tokens
+	// and settings, which they read whole and often, and that is faster in ordinary objects.
+	minLazyText = 32 << 10
 	// maxFlatArray is the maximum length of an array of primitives that is parsed eagerly. Scripts iterate over
 	// ordinary arrays faster than over lazy ones.
 	maxFlatArray = 250_000
@@ -24,9 +28,10 @@ const (
 type jsonQuirks uint8
 
 const (
-	quirkSpelling      jsonQuirks = 1 << iota // white space, needless escapes, invalid UTF-8
-	quirkNumbers                              // numbers that JavaScript may format differently
-	quirkIrregularKeys                        // duplicate keys, or keys not in property order
+	quirkSpelling       jsonQuirks = 1 << iota // white space, needless escapes, invalid UTF-8
+	quirkNumbers                               // numbers that JavaScript may format differently
+	quirkRoundedNumbers                        // such numbers in the input of JSON.parse, whose digits must not survive
+	quirkIrregularKeys                         // duplicate keys, or keys not in property order
 )
 
 // scanner validates JSON without building values, and records the locations of large arrays and objects. For speed,
@@ -35,17 +40,24 @@ const (
 type scanner struct {
 	parser
 	minLazySize   int
+	numberQuirk   jsonQuirks // quirkNumbers or quirkRoundedNumbers
 	quirks        jsonQuirks // quirks found so far in the innermost open array or object
 	deferredBytes int        // bytes scanned so far that lazy values will parse later
 	elements      []uint32   // offsets of the objects in the open arrays, innermost last
 	keys          []string   // keys of the open objects, innermost last
 }
 
-// scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
-// parser does.
-func scanJSON(c *Codec, text string, minLazySize int) []jsonSpan {
+// scanJSON returns the locations of the large arrays and objects in text, which become lazy values. On invalid JSON, it
+// fails exactly as parser does.
+func scanJSON(c *Codec, text string, numberQuirk jsonQuirks) []jsonSpan {
+	// Lazy values store offsets in 32 bits, and need the built-in Reflect. Without spans, everything is parsed at once.
+	if len(text) < c.MinLazySize || uint64(len(text)) > math.MaxUint32 || c.reflector() == nil {
+		return nil
+	}
+
 	s := scanner{
-		minLazySize: minLazySize,
+		minLazySize: c.MinLazySize,
+		numberQuirk: numberQuirk,
 		keys:        make([]string, 0, 32),
 		codec:       c,
 		text:        text,
@@ -92,7 +104,7 @@ func (s *scanner) scan(i int) int {
 	case c == '-' || isDigit(c):
 		s.pos = i
 		if _, isPlain := s.numberLiteral(); !isPlain {
-			s.quirks |= quirkNumbers
+			s.quirks |= s.numberQuirk
 		}
 	case strings.HasPrefix(text[i:], "true") || strings.HasPrefix(text[i:], "null"): // both have the same length
 		return i + len("true")

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // Global returns the global structuredClone.
@@ -31,6 +32,7 @@ var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.
 		export("share", shareMemory),
 		export("detach", detach),
 		export("refuse", throwDataCloneError),
+		export("lazyCloner", newLazyCloner),
 	}
 })
 
@@ -54,7 +56,7 @@ func kindOf(v goja.Value) string {
 	}
 	// The result of JSON.parse may be a lazy object, which decodes its members on first use.
 	if jsjson.IsLazy(obj) {
-		return jsjson.ClassName(obj)
+		return "Lazy"
 	}
 
 	// goja reports the class "Object" for many built-in types, so the Go type that it would export tells them apart.
@@ -97,6 +99,22 @@ func kindOfMapLike(obj *goja.Object, class, tag string) string {
 		return class
 	}
 	return "Object"
+}
+
+// newLazyCloner returns the functions begin and finish of a [jsjson.Cloner] that copies nested values with visit.
+func newLazyCloner(vm *js.VM, visit goja.Value) goja.Value {
+	cloneValue := jsval.NativeFunc(visit)
+	cloner := vm.NewJSONCloner(func(v goja.Value) goja.Value { return cloneValue.Call(v) })
+
+	functions := vm.Runtime().CreateObject(nil)
+	_ = functions.Set("begin", func(call goja.FunctionCall) goja.Value {
+		return jsval.OrUndefined(cloner.Begin(call.Argument(0).(*goja.Object)))
+	})
+	_ = functions.Set("finish", func(call goja.FunctionCall) goja.Value {
+		cloner.Finish(call.Argument(0).(*goja.Object))
+		return goja.Undefined()
+	})
+	return functions
 }
 
 // shareMemory returns a new ArrayBuffer that uses the memory of the ArrayBuffer v, so that v can be transferred without

@@ -1,9 +1,9 @@
 // structuredClone. It goes through the value with a list of what is left to do, not
 // by recursion, so that neither depth nor size matter: a script that clones for too
 // long is interrupted like any other.
-(function (classify, share, detach, refuse) {
+(function (classify, share, detach, refuse, lazyCloner) {
 	const errors = ["EvalError", "RangeError", "ReferenceError", "SyntaxError", "TypeError", "URIError"];
-	const unfinished = { Object: true, Array: true, Map: true, Set: true, Error: true };
+	const unfinished = { Object: true, Array: true, Map: true, Set: true, Error: true, Lazy: true };
 	const { defineProperty, hasOwn, keys } = Object;
 
 	function hide(target, key, value) {
@@ -14,6 +14,7 @@
 		const copies = new Map(); // what has been begun
 		const todo = []; // objects with their copies, which are empty yet, and kinds
 		const moved = [];
+		let lazy; // copies parsed JSON by sharing its text
 		if (arguments.length === 0) {
 			throw new TypeError("structuredClone: expected a value");
 		}
@@ -59,8 +60,15 @@
 			}
 			let copy = copies.get(source);
 			if (copy === undefined) {
-				const kind = classify(source);
-				copy = make(source, kind);
+				let kind = classify(source);
+				if (kind === "Lazy") {
+					lazy ??= lazyCloner(visit);
+					copy = lazy.begin(source);
+					if (copy === undefined) { // it has no text any more
+						kind = Array.isArray(source) ? "Array" : "Object";
+					}
+				}
+				copy ??= make(source, kind);
 				copies.set(source, copy);
 				if (unfinished[kind]) {
 					todo.push(source, copy, kind);
@@ -71,6 +79,9 @@
 
 		function finish(source, copy, kind) {
 			switch (kind) {
+			case "Lazy":
+				lazy.finish(copy);
+				return;
 			case "Map":
 				for (const [k, v] of [...source]) {
 					copy.set(visit(k), visit(v));
