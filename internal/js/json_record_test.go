@@ -212,6 +212,7 @@ func TestCallbacksNeedNoObjectPerItem(t *testing.T) {
 		`l.forEach(i => { i.seen = true })`,
 		`l.reduce((sum, i) => sum + i.count, 0)`,
 		`l.sort((a, b) => a.count - b.count)`,
+		`l.slice(1).map(i => ({ id: i.id }))`,
 	} {
 		vm, change := compiledChange(t, "({ items: l }) => "+code)
 		allocs := testing.AllocsPerRun(2, func() {

@@ -90,10 +90,13 @@ func (r *Realm) keepSortStable(_ string, call *goja.FunctionCall) {
 	}
 	if compare, ok := call.Argument(0).Export().(func(goja.FunctionCall) goja.Value); ok {
 		call.Arguments = []goja.Value{r.rt.ToValue(func(pair goja.FunctionCall) goja.Value {
-			if order := compare(pair).ToNumber(); order.ToBoolean() { // false for 0, -0 and NaN
-				return order
+			switch order := compare(pair).ToFloat(); {
+			case order < 0:
+				return r.rt.ToValue(-1)
+			case order > 0:
+				return r.rt.ToValue(1)
 			}
-			return r.rt.ToValue(0)
+			return r.rt.ToValue(0) // also for -0 and NaN
 		})}
 	}
 }

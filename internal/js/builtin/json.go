@@ -36,6 +36,12 @@ func (r *Realm) addLazyArrayFastPath(o *goja.Object, name string, parseAllElemen
 		}
 
 		r.CheckLengthProperty(name, obj)
+		if name == "slice" {
+			if part := r.host.JSONCodec().Slice(call); part != nil {
+				return part
+			}
+		}
+
 		elements := r.host.JSONCodec().BackingArray(obj, parseAllElements)
 		if elements == nil { // not a lazy array, or not fully parsed
 			return original(call)

@@ -201,6 +201,9 @@ func (lv *lazyValue) sortedElements(comparator goja.Value) []goja.Value {
 			return nil
 		}
 		elements[i] = lv.entry(i)
+		if it, ok := elements[i].(*item); ok && !it.isOrdinary() {
+			it.src.parseCount += fewReads // the comparator reads each item many times, so cache from the first read
+		}
 	}
 
 	fn := jsval.NativeFunc(comparator)
@@ -215,12 +218,43 @@ func (lv *lazyValue) sortedElements(comparator goja.Value) []goja.Value {
 		if order == left.object { // the comparator has returned its parameter
 			order = reveal(a)
 		}
-		if number := order.ToNumber(); number.ToBoolean() { // false for 0, -0 and NaN
-			return cmp.Compare(number.ToFloat(), 0)
+		if order.ToFloat() < 0 { // the algorithm asks nothing else
+			return -1
 		}
 		return 0
 	})
 	return elements
+}
+
+// Slice runs Array.prototype.slice on a lazy array, and leaves the items without proxies. For any other value, or with
+// arguments whose conversion could run a script, it returns nil.
+func (c *Codec) Slice(call goja.FunctionCall) goja.Value {
+	lv := c.plainLazyArray(call.This)
+	if lv == nil || slices.ContainsFunc(call.Arguments, jsval.IsObject) {
+		return nil
+	}
+
+	length := int64(lv.length())
+	start := clampIndex(call.Argument(0).ToInteger(), length)
+	end := length
+	if !goja.IsUndefined(call.Argument(1)) {
+		end = clampIndex(call.Argument(1).ToInteger(), length)
+	}
+
+	var elements []goja.Value
+	for i := start; i < end; i++ {
+		c.host.StopIfInterrupted()
+		elements = append(elements, cmp.Or(lv.element(int(i)), absent))
+	}
+	return c.newList(elements)
+}
+
+// clampIndex converts an index, which counts from the end if it is negative, to a position in an array.
+func clampIndex(i, length int64) int64 {
+	if i < 0 {
+		return max(length+i, 0)
+	}
+	return min(i, length)
 }
 
 // newList returns an array of values. If they include items or holes, it is a lazy one that has no text.
