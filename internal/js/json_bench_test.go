@@ -34,7 +34,7 @@ func BenchmarkChangeJSON(b *testing.B) {
 		{"filter", `b => b.items.filter(i => i.active && i.price > 40)`},
 		{"pattern", `b => b.items.map(({ id, name, price }) => ({ id, name, cents: Math.round(price * 100) }))`},
 		{"loop", `b => { for (const i of b.items) { delete i.sku; i.total = i.price * i.count } return b }`},
-		{"ordinary", `b => Array.from(b.items, (_, id) => ({ id })).map(i => ({ key: i.id })).length`},
+		{"reparse", `b => JSON.parse(JSON.stringify(b))`},
 		{"spread", `b => ({ ...b, items: b.items.map(i => ({ ...i, seen: true })) })`},
 	} {
 		for _, kb := range []int{2, 10, 200} {

@@ -114,8 +114,8 @@ func templateCall(t *ast.TemplateLiteral) ast.Expression {
 	return callOfBundleParam(templateParam, t.Expressions[last].Idx0(), parts...)
 }
 
-// callOfBundleParam returns a call of a parameter of the bundle's outermost function. Its errors have the given
-// position.
+// callOfBundleParam returns a call of a parameter or variable of the bundle's outermost function. Its errors have
+// the given position.
 func callOfBundleParam(name unistring.String, at file.Idx, args ...ast.Expression) ast.Expression {
 	return &ast.CallExpression{
 		Callee: &ast.Identifier{Name: name, Idx: at}, LeftParenthesis: at, ArgumentList: args, RightParenthesis: at,

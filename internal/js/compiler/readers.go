@@ -18,8 +18,8 @@ const maxReader = 4 << 10
 // function cannot tell an item of parsed JSON from a cursor that points to it, so array methods need not create an
 // object for each item; see package jsjson. It also lets these functions return rows; see [rowBuilder].
 //
-// It must run before lowerObjects, which hides spread and rest in calls.
-func (s *Script) findReaders(program *ast.Program) {
+// It must run before lowerObjects, which hides spread and rest in calls. outer is the bundle's outermost function.
+func (s *Script) findReaders(program *ast.Program, outer *ast.FunctionLiteral) {
 	s.Readers = map[string]jsjson.Reader{}
 	var rows rowBuilder
 
@@ -48,7 +48,11 @@ func (s *Script) findReaders(program *ast.Program) {
 			}
 		}
 	})
+
 	s.RowSteps = rows.steps
+	if len(rows.steps) > 0 {
+		declareRowVariables(outer)
+	}
 }
 
 // readerOf reports which parameters of a function may be cursors.

@@ -14,6 +14,25 @@ import (
 // maxRow is the largest number of properties in a literal that becomes a row.
 const maxRow = 24
 
+// These variables of the bundle's outermost function hold what the runtime supplies for rows. They are read for each
+// item, also of an ordinary array, and a variable is faster to read than a property.
+const (
+	cursorVariable = runtimeParam + "cursor"
+	rowVariable    = runtimeParam + "row"
+	leafVariable   = runtimeParam + "leaf"
+)
+
+// declareRowVariables adds those variables to the bundle's outermost function.
+func declareRowVariables(outer *ast.FunctionLiteral) {
+	list := []*ast.Binding{
+		{Target: &ast.Identifier{Name: cursorVariable}, Initializer: runtimeMember("cursor")},
+		{Target: &ast.Identifier{Name: rowVariable}, Initializer: runtimeMember("row")},
+		{Target: &ast.Identifier{Name: leafVariable}, Initializer: runtimeMember("leaf")},
+	}
+	outer.DeclarationList = append(outer.DeclarationList, &ast.VariableDeclaration{List: list})
+	outer.Body.List = slices.Insert(outer.Body.List, 0, ast.Statement(&ast.VariableStatement{List: list}))
+}
+
 // rowBuilder gives a reader that returns an object literal a second way to do so. If map has passed it the cursor, it
 // returns a row, which is a record that shares the item's text; see row.go in package jsjson.
 //
@@ -90,15 +109,14 @@ func (b *rowBuilder) row(at file.Idx, properties []rowProperty) ast.Expression {
 		}
 
 		b.steps = append(b.steps, step)
-		draft = callOfRuntime("row", at, args)
+		draft = callOfBundleParam(rowVariable, at, args...)
 	}
 	return draft
 }
 
 func isRowCursor(item *ast.Identifier) ast.Expression {
-	return &ast.BinaryExpression{
-		Operator: jstoken.STRICT_EQUAL, Left: item, Right: runtimeMember("cursor"), Comparison: true,
-	}
+	cursor := &ast.Identifier{Name: cursorVariable, Idx: item.Idx}
+	return &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: item, Right: cursor, Comparison: true}
 }
 
 // propertiesOf returns the properties of an object literal, or nil if result is none or cannot be a row. describe
@@ -163,7 +181,7 @@ func classify(item *ast.Identifier, value ast.Expression) rowProperty {
 	case 1:
 		return rowProperty{Kind: jsjson.CopiedColumn, Field: keyName(path[0]).String()}
 	}
-	leaf := callOfRuntime("leaf", value.Idx0(), path)
+	leaf := callOfBundleParam(leafVariable, value.Idx0(), path...)
 	leafOrValue := &ast.BinaryExpression{Operator: jstoken.COALESCE, Left: leaf, Right: value}
 	return rowProperty{Kind: jsjson.ComputedColumn, value: leafOrValue}
 }
