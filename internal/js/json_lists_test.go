@@ -78,7 +78,8 @@ var listScripts = grammar{
 	},
 	"result": {`«literal»`, `«literal»`, `«literal»`, `«literal»`, `«value»`, `i`, `[«value», «literal»]`},
 	"literal": {
-		`{ «property» }`, `{ «property», «property», «property» }`, `{ «property», «property», «property», «property» }`,
+		`{ «property» }`, `{ «property», «property», «property» }`,
+		`{ «property», «property», «property», «property» }`,
 	},
 	"property": {
 		`a: «value»`, `b: «value»`, `o: «value»`, `x: «value»`, `n: i.n`, `t: i.t`, `y: i.a`, `o: i.o`, `...i`, `...i`,
@@ -94,19 +95,22 @@ var listScripts = grammar{
 	},
 	"rareValue": {
 		`i.self`, `i.self === l[n]`, `i.same()`, `i.same?.()`, "i.same``", `i.__proto__ === Object.prototype`,
-		`typeof i.toString`, `i[symbol]`, `i === l[n]`, `"a" in i`, `i && i.a`, `i ?? 1`, `l.map(j => ({ a: j?.a }))`, `i.o?.toFixed?.name`,
+		`typeof i.toString`, `i[symbol]`, `i === l[n]`, `"a" in i`, `i && i.a`, `i ?? 1`,
+		`l.map(j => ({ a: j?.a }))`, `i.o?.toFixed?.name`,
 	},
 	"effect": {
 		`i.a = «value»`, `i.x = n`, `i.n++`, `delete i.a`, `delete i.o`, `i.o.c = "new"`, `i.t?.push(1)`, `i.é = 1`,
 		`kept.push(«value»)`, `kept.push({ ...i })`, `«rareEffect»`, `«change»`,
 	},
 	"rareEffect": {
-		`kept.push(i)`, `later.push(() => i.a)`, `i.self = 1`, `i.__proto__ = { x: 4, no: 5 }`, `if (i.o) [i.a, i.b] = [i.b, i.a]`,
+		`kept.push(i)`, `later.push(() => i.a)`, `i.self = 1`, `i.__proto__ = { x: 4, no: 5 }`,
+		`if (i.o) [i.a, i.b] = [i.b, i.a]`,
 		`i = { a: 1 }`, `Object.freeze(l[n])`, `l[n].a = "outer"`, `l[n][symbol] = 1`, `l[n].o.c = 9`,
 		`attempt(() => l.map(j => ({ a: j.a, b: j.no.no })))`,
 	},
 	"change": {
-		`l[1].a = 8`, `m[0].b = m[1]`, `m[1].t?.push(2)`, `l[0].o.c = 7`, `delete m[0].a`, `l.length = 3`, `l.reverse()`,
+		`l[1].a = 8`, `m[0].b = m[1]`, `m[1].t?.push(2)`, `l[0].o.c = 7`, `delete m[0].a`, `l.length = 3`,
+		`l.reverse()`,
 		`delete l[1]`, `m[2] = undefined`, `m[5] = l[0]`, `Object.freeze(m[1])`, `m[0][symbol] = 1`,
 		`l.constructor = List`, `Object.setPrototypeOf(l, List.prototype)`, `kept.push(m.indexOf(l[1]))`,
 	},
@@ -132,7 +136,9 @@ const listDriver = `(scriptsWith) => {
 	});
 
 	function dump(v, seen) {
-		if (typeof v !== "object" || v === null) return Object.is(v, -0) ? "-0" : typeof v === "function" ? "f" : String(v);
+		if (typeof v !== "object" || v === null) {
+			return Object.is(v, -0) ? "-0" : typeof v === "function" ? "f" : String(v);
+		}
 		if (seen.has(v)) return "#" + seen.get(v);
 		seen.set(v, seen.size);
 		const keys = Reflect.ownKeys(v).filter((k) => k !== "length");
@@ -272,7 +278,8 @@ func TestRareListScripts(t *testing.T) {
 	var cases []listCase
 	for _, script := range []string{
 		`l.constructor = List; m = l.map(i => ({ a: i.a }))`,
-		`Array.prototype.constructor = List; try { m = l.filter(i => i.n) } finally { Array.prototype.constructor = Array }`,
+		`Array.prototype.constructor = List;
+		try { m = l.filter(i => i.n) } finally { Array.prototype.constructor = Array }`,
 		`m = l.map(i => ({ self: i.self }))`,
 		`m = l.map(i => [i.same?.()])`,
 		`m = l.map(i => ({ a: i.a, x: i.a = "second", b: i.a, y: delete i.b, ...i }))`,

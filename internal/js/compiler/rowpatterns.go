@@ -30,8 +30,9 @@ func movePatternToBody(params *ast.ParameterList, body ast.ConciseBody) ast.Conc
 	at := pattern.LeftBrace
 	item := &ast.Identifier{Name: runtimeParam + "item", Idx: at}
 	params.List[0].Target = item
+	binding := &ast.Binding{Target: pattern, Initializer: item}
 	return &ast.BlockStatement{LeftBrace: at, RightBrace: at, List: []ast.Statement{
-		&ast.LexicalDeclaration{Idx: at, Token: jstoken.LET, List: []*ast.Binding{{Target: pattern, Initializer: item}}},
+		&ast.LexicalDeclaration{Idx: at, Token: jstoken.LET, List: []*ast.Binding{binding}},
 		&ast.ReturnStatement{Return: result.Idx0(), Argument: result},
 	}}
 }
