@@ -74,6 +74,14 @@ func (r *Realm) checkElements(name string, call *goja.FunctionCall) {
 	r.CheckLengthProperty(name, call.This)
 }
 
+// checkArrayLike is checkElements for methods that need the check only on array-like objects. On a huge sparse array,
+// they can be interrupted, because reading a missing element calls lazyBuiltins.Get.
+func (r *Realm) checkArrayLike(name string, call *goja.FunctionCall) {
+	if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
+		r.CheckLengthProperty(name, obj)
+	}
+}
+
 // keepSortStable wraps the comparator of a sort. goja reads the result -0, as from -1 * (a - b), as "less", which would
 // reverse equal elements.
 func (r *Realm) keepSortStable(_ string, call *goja.FunctionCall) {
@@ -82,10 +90,13 @@ func (r *Realm) keepSortStable(_ string, call *goja.FunctionCall) {
 	}
 	if compare, ok := call.Argument(0).Export().(func(goja.FunctionCall) goja.Value); ok {
 		call.Arguments = []goja.Value{r.rt.ToValue(func(pair goja.FunctionCall) goja.Value {
-			if order := compare(pair).ToNumber(); order.ToBoolean() { // false for 0, -0 and NaN
-				return order
+			switch order := compare(pair).ToFloat(); {
+			case order < 0:
+				return r.rt.ToValue(-1)
+			case order > 0:
+				return r.rt.ToValue(1)
 			}
-			return r.rt.ToValue(0)
+			return r.rt.ToValue(0) // also for -0 and NaN
 		})}
 	}
 }
