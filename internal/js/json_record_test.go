@@ -225,3 +225,15 @@ func TestCallbacksNeedNoObjectPerItem(t *testing.T) {
 		}
 	}
 }
+
+func TestTablesOfTheTopLevelAreOrdinary(t *testing.T) {
+	parse := fmt.Sprintf("JSON.parse(%q).items", pageOf(40<<10))
+	_, lists := compiledChange(t, "(table => () => ({ table, inHook: "+parse+" }))("+parse+")")
+	result := must(lists(nil)).(*goja.Object)
+
+	for name, want := range map[string]bool{"table": false, "inHook": true} {
+		if got := jsjson.IsLazy(result.Get(name).(*goja.Object)); got != want {
+			t.Errorf("%s is lazy: got %v, want %v", name, got, want)
+		}
+	}
+}
