@@ -237,3 +237,12 @@ func TestTablesOfTheTopLevelAreOrdinary(t *testing.T) {
 		}
 	}
 }
+
+// A script may call includes once for each item of another list, so it must not go through the traps of a proxy.
+func TestFilteredListsAreSearchedDirectly(t *testing.T) {
+	vm, filter := compiledChange(t, `b => b.items.filter(i => i.active)`)
+	list := must(filter(nil, must(vm.ParseJSON([]byte(pageOf(2000))))))
+	if vm.codec().BackingArray(list.(*goja.Object), false) == nil {
+		t.Error("got no backing array, want one")
+	}
+}

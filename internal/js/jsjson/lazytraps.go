@@ -250,7 +250,8 @@ func (c *Codec) BackingArray(obj *goja.Object, parseAllElements bool) *goja.Obje
 	}
 
 	if !lv.materialized {
-		if !parseAllElements {
+		isParsed := lv.src.text == "" // as in the result of filter
+		if !isParsed && !parseAllElements {
 			return nil
 		}
 		lv.materialize()
