@@ -125,6 +125,8 @@ var listScripts = grammar{
 
 // listDriver is a function of generated scripts. It returns a function that runs one on a document, and describes all
 // that the script can see afterwards, including which objects are identical.
+//
+//nolint:dupword // scripts get the list under two names
 const listDriver = `(scriptsWith) => {
 	"use strict";
 	class List extends Array {}

@@ -122,8 +122,15 @@ func Start(tb testing.TB, o Options) *Server {
 	s.issuer = authority.GetIntermediateCert(0).Cert
 	s.signer = authority
 	front := wfe.New(
-		quiet, store, va.New(quiet, o.HTTPPort, o.TLSPort, false, s.DNSAddress, store), authority, []string{"acme.test"},
-		false, false, 0, 0,
+		quiet,
+		store,
+		va.New(quiet, o.HTTPPort, o.TLSPort, false, s.DNSAddress, store),
+		authority,
+		[]string{"acme.test"},
+		false,
+		false,
+		0,
+		0,
 	)
 
 	restore()

@@ -10,8 +10,9 @@ import (
 )
 
 const (
+	// Without the spread, the items would stay unparsed.
 	countItems = `export const requestHandler = async (ctx) =>
-		Response.json(JSON.parse(await ctx.request().text()).length);`
+		Response.json([...JSON.parse(await ctx.request().text())].length);`
 	listOrders = `import { listDocuments } from "dgate/state";
 	export const requestHandler = async () => {
 		await new Promise((resolve) => setTimeout(resolve, 1000)); // so that many calls continue at once

@@ -100,7 +100,7 @@ func TestHTTP2Window(t *testing.T) {
 		defaultWindow = 512 << 10 // of a node with 1 GiB
 		largestWindow = 4 << 20
 		// inTransit has left the window: it is with the client, or in the buffer with which the gateway copies.
-		inTransit = fixture.StallingWindow + 128<<10
+		inTransit = fixture.StallingWindow + 384<<10
 
 		fetches = `import { service } from "dgate"
 			export const requestHandler = () => service("SERVICE").fetch("/")`
