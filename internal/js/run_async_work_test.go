@@ -60,7 +60,9 @@ func TestEndlessWorkIsStopped(t *testing.T) {
 		"memory": {
 			Limits{Timeout: forever, CPU: forever}, `const a = []; for (;;) a.push(JSON.parse(text))`, Heap,
 		},
-		"memory, one piece": {Limits{Timeout: forever, CPU: forever, Heap: 4 << 20}, `JSON.parse(text)`, Heap},
+		"memory, one piece": { // with a reviver, the whole text is parsed at once
+			Limits{Timeout: forever, CPU: forever, Heap: 4 << 20}, `JSON.parse(text, (_, v) => v)`, Heap,
+		},
 		"computing between": {
 			Limits{Timeout: forever, Heap: 8 << 30}, `for (;;) { readJson(); for (let i = 0; i < 1e6; i++); }`, CPU,
 		},
