@@ -46,6 +46,10 @@ func playHooks(t *testing.T, b build) transcript {
 			}
 
 			for _, around := range slices.Sorted(maps.Keys(surroundings)) {
+				if surroundings[around].isUnreleased() {
+					continue
+				}
+
 				// With a name and a path of its own, the route begins with empty caches and counters.
 				name := module + "-" + around
 				route := hookRoute(name, module, source, form, surroundings[around])

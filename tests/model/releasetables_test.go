@@ -2,6 +2,7 @@ package model
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 )
@@ -62,6 +63,13 @@ var awaitWholeBody = []string{"edit-body", "redact", "fetch-read", "returned"}
 type surrounding struct {
 	steps  []object
 	fields object
+}
+
+// isUnreleased reports whether a step has one of the [unreleasedPolicies].
+func (s surrounding) isUnreleased() bool {
+	return slices.ContainsFunc(s.steps, func(step object) bool {
+		return slices.ContainsFunc(unreleasedPolicies, func(name string) bool { return step[name] != nil })
+	})
 }
 
 var (
