@@ -14,7 +14,7 @@ import (
 type Cloner struct {
 	codec      *Codec
 	cloneValue func(goja.Value) goja.Value
-	// Lists may share items, and records may share a text with its nested objects. So must their copies.
+	// Two lists can share an item, and two records their JSON source. These maps make the copies share them too.
 	items map[*record]*item
 	texts map[*recordText]*recordText
 }

@@ -129,7 +129,7 @@ export class Form {
     return { value: { ...this.lastRead }, unreadable };
   }
 
-  /** Puts a text into the textarea at a place, and shows it. */
+  /** Restores what the user had typed into a textarea, and shows it. */
   retype({ place, text }: InputText) {
     const input = [...this.element.querySelectorAll("textarea")].find((area) => placeOf(area) === place);
     if (!input) return;

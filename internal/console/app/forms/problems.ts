@@ -15,7 +15,7 @@ export class Problems {
     this.form = form;
   }
 
-  /** Replaces all problems with a text. */
+  /** Replaces all problems with a message. */
   say(...text: Child[]) {
     this.show([], text);
   }
@@ -30,7 +30,7 @@ export class Problems {
     fill(
       this.element,
       ...text,
-      ...this.form.show(errors).map((mistake) => h("p", {}, `${mistake.field} ${mistake.problem}.`)),
+      ...this.form.show(errors).map(({ field, problem }) => h("p", {}, `${field} ${problem}.`)),
       !!this.form.element.querySelector("[aria-invalid=true]") &&
         button("Go to the error", () => this.form.focusError(), { class: "link" }),
     );
