@@ -21,7 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-// haproxyConfig is that of docs/reference/cluster.md. Retries are off, so that they hide no failure.
+// haproxyConfig is that of docs/probes.md. Retries are off, so that they hide no failure.
 const haproxyConfig = `
 defaults
 	mode http

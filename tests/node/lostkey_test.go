@@ -45,7 +45,7 @@ func TestRepairAfterLostKey(t *testing.T) {
 	}
 
 	mustSucceed(t, errors.Join(h.Write(withoutStorage), h.Start()))
-	commands := manualCommands(t, "cluster.md", "If the encryption key is lost")
+	commands := manualCommands(t, "backups.md", "If the encryption key is lost")
 	backup, restore := commands[0], commands[1]
 	mustRunLine(t, h.Caddy, backup)
 
