@@ -167,6 +167,8 @@ type routeTally struct {
 	recentFailures [2][numSignals][clientBuckets]uint8
 	// recentSlow is the same for the requests that count as failures in [Group.Slow].
 	recentSlow [2][numSignals][clientBuckets]uint8
+	// earlySlow has, for each signal, the requests that counted as slow before the baseline had any latency.
+	earlySlow [numSignals][]slowRequest
 }
 
 // maxRecent is the number of one client's failures at which all recent failures are halved.
@@ -271,32 +273,6 @@ func (rt *routeTallies) latencySample(request *OpenRequest, baselineLatency *his
 		limit += request.maxLatency // the allowed increase
 	}
 	return oneRequest(time.Duration(request.latency.Load()) > limit)
-}
-
-// countSlow adds a request to [Group.Slow], with the same threshold for both groups. It leaves out the slowest clients,
-// because latency includes the time of an upload. route may be nil.
-func (rt *routeTallies) countSlow(request *OpenRequest, group int, took time.Duration, route *routeTally) {
-	if request.maxLatency == 0 {
-		return
-	}
-
-	clientBucket := bucketOfClient(request.Client)
-	tally := cmp.Or(route, &rt.total)
-	baselineLatency := &tally.baselineLatency
-	uncached := &tally.latencyAsMisses
-	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
-		limit := baselineLatency.percentileLowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
-		// A warm cache may leave the baseline without any miss.
-		if p := percentiles[signal]; baselineLatency.n < p.minRequests {
-			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
-		}
-		outcome := oneRequest(took > limit+request.maxLatency)
-		for _, r := range [...]*routeTally{&rt.total, route} {
-			if r != nil && r.judgesOutcome(&r.recentSlow[group][signal], clientBucket, outcome, &rt.total) {
-				r.groupFor(request.InCanary).Slow[signal].add(outcome)
-			}
-		}
-	}
 }
 
 // findOrAddTally returns the tally of a route, which it creates if necessary. It returns nil if the route is not
