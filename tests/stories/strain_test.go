@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,12 +15,13 @@ import (
 )
 
 // TestStrain replays the requests of each example with a crowd of clients, and while each address that the gateway
-// calls hangs or restarts. tests/README.md lists the invariants, and how an example declares an exception. It needs
-// Linux, where each client can have its own loopback address.
+// calls hangs or restarts. tests/README.md lists the invariants. It needs Linux, where each client can have its own
+// loopback address.
 //
 // The files of this test are:
 //
-//   - strain_test.go: the examples, and their exceptions
+//   - strain_test.go: the examples
+//   - strainexceptions_test.go: the invariants that some requests need not meet
 //   - strainstage_test.go: running an example up to one of its requests, and observing its gateway
 //   - strainrelay_test.go: the relays that make dependencies fail, and the tap that records curl's requests
 //   - strainclients_test.go: replaying a request
@@ -35,10 +35,17 @@ func TestStrain(t *testing.T) {
 		t.Skip("the examples use curl: ", err)
 	}
 
-	for name, dir := range strainedExamples(t) {
+	examples := strainedExamples(t)
+	for _, e := range strainExceptions {
+		if examples[e.example] == "" {
+			t.Errorf("an exception names the example %s, which does not exist", e.example)
+		}
+	}
+
+	for name, dir := range examples {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			strainExample(t, dir)
+			strainExample(t, dir, exceptionsOf(name))
 		})
 	}
 }
@@ -97,9 +104,8 @@ func forwardAuthPage(t *testing.T) string {
 	return harness.Replace(read(t, "testdata/strain/forward-auth.md"), "      - STEP", step)
 }
 
-// strainExample runs the trials for one request of each route of an example.
-func strainExample(t *testing.T, dir string) {
-	exceptions := parseExceptions(t, read(t, filepath.Join(dir, "README.md")))
+// strainExample runs the trials for one request of each route of an example. exceptions are by request.
+func strainExample(t *testing.T, dir string, exceptions map[string]reasons) {
 	targets := findTargets(t, dir)
 	if len(targets) == 0 {
 		t.Log("it sends no request over plain HTTP that a gateway admits")
@@ -118,48 +124,5 @@ func strainExample(t *testing.T, dir string) {
 			sc.run()
 			judge(t, sc.violations, exceptions[target.name])
 		})
-	}
-}
-
-var (
-	declaration = regexp.MustCompile(`<!--\s*strain\b.*`)
-	exception   = regexp.MustCompile(`^<!-- strain: (\S+) is exempt from (\w+(?: and \w+)*), because (.+) -->$`)
-)
-
-// parseExceptions returns the reasons of a page's exceptions, by the name of the request and the invariant.
-func parseExceptions(t *testing.T, page string) map[string]map[invariant]string {
-	exceptions := map[string]map[invariant]string{}
-	for _, line := range declaration.FindAllString(page, -1) {
-		parts := exception.FindStringSubmatch(line)
-		if parts == nil {
-			t.Fatalf("got %s, want <!-- strain: REQUEST is exempt from INVARIANT, because REASON -->", line)
-		}
-
-		name, invariants, reason := parts[1], parts[2], parts[3]
-		if exceptions[name] == nil {
-			exceptions[name] = map[invariant]string{}
-		}
-		for exempt := range strings.SplitSeq(invariants, " and ") {
-			exceptions[name][invariant(exempt)] = reason
-		}
-	}
-	return exceptions
-}
-
-// judge fails for each violation without an exception, and for each exception without a violation.
-func judge(t *testing.T, violations map[invariant][]string, exceptions map[invariant]string) {
-	for violated, details := range violations {
-		if reason := exceptions[violated]; reason != "" {
-			t.Logf("exempt from %s, because %s", violated, reason)
-			continue
-		}
-		t.Errorf("it violates %s:\n%s", violated, strings.Join(details, "\n"))
-	}
-
-	for exempt := range exceptions {
-		// Whether a crowd's requests overlap enough to show a race is up to the scheduler.
-		if violations[exempt] == nil && exempt != crowded {
-			t.Errorf("it does not violate %s: remove the exception", exempt)
-		}
 	}
 }
