@@ -455,6 +455,6 @@ func TestStatusSaysWhatIsNext(t *testing.T) {
 	if !slices.ContainsFunc(body.Data.Next, func(text string) bool {
 		return strings.Contains(text, "cluster remove n3")
 	}) {
-		t.Errorf("next: %q", body.Data.Next)
+		t.Errorf("next = %q, want a step with %q", body.Data.Next, "cluster remove n3")
 	}
 }

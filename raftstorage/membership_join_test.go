@@ -36,7 +36,7 @@ func TestUnusedNodeJoins(t *testing.T) {
 	c.awaitSameState()
 }
 
-// The same by its configuration, which names the other node from now on.
+// A running node that has stored nothing joins a cluster once a new configuration names a member.
 func TestUnusedNodeIsConfiguredToJoin(t *testing.T) {
 	t.Parallel()
 	c := newSingleNodeCluster(t)

@@ -197,7 +197,7 @@ func TestOtherClusterCannotTakeOver(t *testing.T) {
 
 	err := b.nodes[0].store.rpc.callPeer(t.Context(), st.Address, "barrier", nil, nil)
 	if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), b.nodes[0].Status().ClusterID) {
-		t.Errorf("asked: %v", err)
+		t.Errorf("a call from the other cluster: got %v, want a conflict that names that cluster's ID", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// Which namespace has a host: the rules P-2 to P-6 of the original DGate, and what was mended.
+// The patterns and priorities of domains decide which namespace serves a host.
 func TestHostSelectsNamespace(t *testing.T) {
 	remove := func(kind, name string) change.Change {
 		return change.Change{Key: resource.MustKind(kind).Key(resource.DefaultNamespace, name)}

@@ -36,8 +36,9 @@ func (l *Limiter) CarryModel(e Entry, month Period) {
 	l.carry(e, month, key("output"), func(n int64) Amounts { return Amounts{Output: n} })
 }
 
-// carry copies the counts of older nodes from the counter of key to the total of e. amounts says what a count stands
-// for.
+// carry copies the counts of older nodes from the counter of key to the total of e. There, each node's count becomes a
+// [totalPart]: that node's share of the total, unlike the parts of a counter, which are slices of time. amounts says
+// what a count stands for.
 func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Amounts) {
 	key = key.withDate(p.endDate)
 	s := l.shard(key)
@@ -49,7 +50,7 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 	}
 
 	dst := totalKey{namespace: e.Namespace, Account: e.Account, Item: e.Item, date: p.endDate}
-	// Without setAt, any other terms of the part take precedence over these.
+	// The latest [terms] of a part win. These have no time, so any that the part gets elsewhere replace them.
 	partTerms := terms{allowance: &allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar}}
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {

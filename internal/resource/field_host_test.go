@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Which hosts patterns match, in the rules of the original DGate (its P-1 to P-5), and what was mended.
+// Each form of pattern matches its hosts, and no others.
 func TestHostPatterns(t *testing.T) {
 	tests := map[string]struct {
 		pattern  string

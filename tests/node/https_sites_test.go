@@ -107,7 +107,7 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 		err := harness.Await(func() error {
 			leaf, err := h.handshake(name)
 			if err == nil && !right(leaf) {
-				err = x509.HostnameError{Certificate: leaf, Host: name}
+				err = fmt.Errorf("%s has a certificate by %s, want the one that its site now has", name, leaf.Issuer)
 			}
 			return err
 		})

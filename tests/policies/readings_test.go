@@ -160,6 +160,8 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 		400 GET /own/../npm/a/b`)
 }
 
+// A path that upstreams may read as that of another route counts toward that route's rate limit too, and only once. It
+// is refused if the limit needs a parameter of that route.
 func TestOtherReadingsUseTheirCounters(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, fixture.Caddyfile)

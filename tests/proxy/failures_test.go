@@ -15,8 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// What clients get when something goes wrong: section 2.5 of the reference of the original DGate,
-// with what was mended.
+// Each kind of failure gives the client its own status.
 func TestResponsesToFailedRequests(t *testing.T) {
 	t.Parallel()
 	fixture.InBothForms(t, testResponsesToFailedRequests)

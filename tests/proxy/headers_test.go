@@ -30,8 +30,7 @@ func sendAndDisconnect(t *testing.T, url string, until func() bool) error {
 	return err
 }
 
-// What upstreams get to see of a request: section 2.4 of the reference of the original DGate,
-// with what was mended. An empty wanted value means that the field is absent.
+// What upstreams get to see of a request. An empty wanted value means that the field is absent.
 func TestRequestHeaders(t *testing.T) {
 	t.Parallel()
 	fixture.InBothForms(t, testRequestHeaders)

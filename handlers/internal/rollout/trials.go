@@ -30,6 +30,7 @@ func (req *Request) watchAttempts(ctx context.Context) context.Context {
 // countAttempt counts an attempt for the changes of its service and of that service's credentials. It does so at once,
 // because a mirror or a background task may outlast the request.
 func (req *Request) countAttempt(reply upstream.Reply) {
+	// This view serves no request. It only finds the changes that these resources belong to, so either side would do.
 	view := req.candidate.Overlay.View(overlay.Baseline)
 	view.RecordUse(reply.Service.Key())
 	view.RecordUse(upstream.CredentialKeys(reply.Service)...)
@@ -46,8 +47,8 @@ func (req *Request) countAttempt(reply upstream.Reply) {
 	for _, i := range view.UsedChangePositions() {
 		change := req.candidate.Record.Changes[i]
 		trial := candidate.Trial{Attempts: req.evidenceOf(status)}
-		if change.Kind == "service" && req.tallyEntry.InCanary && reply.URL >= 0 {
-			trial.URLs = map[int]candidate.ResultCounts{reply.URL: trial.Attempts.Canary}
+		if change.Kind == "service" && req.tallyEntry.InCanary && reply.URLIndex >= 0 {
+			trial.URLs = map[int]candidate.ResultCounts{reply.URLIndex: trial.Attempts.Canary}
 		}
 		if change.Kind == "service" && change.Action == adminapi.Deleted && reply.CalledByName {
 			trial.Callers = req.rehearsedRoute()

@@ -12,8 +12,8 @@ import (
 // Reply is what has come of one attempt.
 type Reply struct {
 	Service *resource.Service
-	// URL is the position in the service's urls. It is -1 if no upstream was available, or a script has chosen another.
-	URL int
+	// URLIndex is the position in the service's urls, or -1 if no upstream was available or a script has chosen another.
+	URLIndex int
 	// Status is that of the response, or its equivalent for a gRPC status. It is 502 if there is no response.
 	Status int
 	// CalledByName is set if a script has named the service. Unlike a reference, that does not prevent its deletion.
@@ -39,7 +39,7 @@ func (ps *Pools) EnableWitnesses(enabled bool) { ps.hasWitnesses.Store(enabled) 
 func WitnessMissingService(ctx context.Context, namespace, name string) {
 	if witness, ok := ctx.Value(witnessKey{}).(Witness); ok {
 		service := &resource.Service{Namespace: namespace, Name: name}
-		witness(Reply{Service: service, URL: -1, Status: http.StatusBadGateway, CalledByName: true})
+		witness(Reply{Service: service, URLIndex: -1, Status: http.StatusBadGateway, CalledByName: true})
 	}
 }
 
@@ -84,9 +84,9 @@ func (x *Exchange) tellWitness(status int) {
 		return
 	}
 
-	reply := Reply{Service: x.Service.Resource, URL: -1, Status: status, CalledByName: x.calledByName}
+	reply := Reply{Service: x.Service.Resource, URLIndex: -1, Status: status, CalledByName: x.calledByName}
 	if x.target != nil {
-		reply.URL = slices.Index(reply.Service.URLs, x.target.url)
+		reply.URLIndex = slices.Index(reply.Service.URLs, x.target.url)
 	}
 	witness(reply)
 }

@@ -603,13 +603,19 @@ func TestPasswordHashesAreReused(t *testing.T) {
 		}
 	}
 
-	for text, same := range map[string]bool{
-		withSecrets: true, strings.Replace(withSecrets, "hidden-password", "another", 1): false,
-	} {
-		second, err := kong.Convert(file(text), again)
-		if err != nil || cmp.Equal(steps(first, "a"), steps(second, "a")) != same {
-			t.Errorf("the steps should be the same: %v; error: %v", same, err)
+	diffWith := func(password string) string {
+		second, err := kong.Convert(file(strings.Replace(withSecrets, "hidden-password", password, 1)), again)
+		if err != nil {
+			t.Fatalf("converting with the password %q: %v", password, err)
 		}
+		return cmp.Diff(steps(first, "a"), steps(second, "a"))
+	}
+
+	if diff := diffWith("hidden-password"); diff != "" {
+		t.Errorf("the steps with the same password (-first +second):\n%s", diff)
+	}
+	if diffWith("another") == "" {
+		t.Errorf("with another password, the steps are still %v, want a new hash", steps(first, "a"))
 	}
 }
 

@@ -163,16 +163,23 @@ func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 		(c.filter.isLasting() && c.burst(l).showsCanaryWorse(l.margin, alpha))
 }
 
-// isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A route with few
-// requests must be a standard error above the limit, because among many such routes one would always be above it by
-// chance.
+// isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A rise that is proven
+// to be smaller than that is not elevated: waiting would tell no more. A canary with many requests in bursts is also
+// elevated if it is clearly above the limit when those are counted.
 func (c *comparison) isElevated(l limits) bool {
-	const busyRequests = 200
+	const (
+		busyRequests = 200
+		// These are numbers of standard errors. A route with few requests must be a little above the limit, because
+		// among many such routes one would always be above it by chance.
+		aboveOnQuietRoute = 1
+		clearlyAbove      = 2
+		provenBelow       = 4
+	)
 	p := c.totals(l)
 
 	// If over a quarter of the canary's requests were set aside as bursts, judge it by all of them.
 	muchSetAside := p[canary].requests < c.all[canary].requests*3/4
-	if muchSetAside && excessZScore(c.all[canary], p[baseline], l.margin) > 2 {
+	if muchSetAside && excessZScore(c.all[canary], p[baseline], l.margin) > clearlyAbove {
 		return true
 	}
 
@@ -182,12 +189,11 @@ func (c *comparison) isElevated(l limits) bool {
 	}
 
 	zScore := p.excessZScore(l.margin)
-	aboveLimit := zScore > 1 || (zScore > 0 && p[canary].requests >= busyRequests)
+	aboveLimit := zScore > aboveOnQuietRoute || (zScore > 0 && p[canary].requests >= busyRequests)
 
-	// A serious rise is ruled out if the canary is four standard errors below it.
 	seriousRate := min(1, p[baseline].rate()+l.margin+seriousRise)
 	seriouslyRisen := sample{requests: 1, failed: seriousRate}.scaledBy(p[baseline].requests)
-	return aboveLimit && excessZScore(seriouslyRisen, p[canary], 0) < 4
+	return aboveLimit && excessZScore(seriouslyRisen, p[canary], 0) < provenBelow
 }
 
 // mayBeInBurst reports whether the canary is in what may be a burst or the beginning of lasting harm.
