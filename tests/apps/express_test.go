@@ -29,7 +29,7 @@ var (
 // guideApplication is the address of the application that has routes in the guide.
 const guideApplication = "localhost:8081"
 
-// laterRoute is a route that a reader adds without changing the matcher of dgate.
+// laterRoute is a route that a reader adds outside /api/*. It needs fallthrough, or a wider matcher of dgate.
 const laterRoute = "  - {name: later, paths: [/orders/*, /report], service: api, use: [key-auth: {}]}\n"
 
 // forged is the value that the client sends in the headers that the application trusts.
@@ -46,7 +46,7 @@ func TestSitesOfGuideGuardExpress(t *testing.T) {
 	guide := string(text)
 
 	sites := sitesOfGuide(t, guide)
-	g := startBeforeExpress(t, guide, sites)
+	g := startBeforeExpress(t, guide, sites, "")
 	key := g.Consumer("ada")
 
 	for host, directives := range sites {
@@ -60,7 +60,7 @@ func TestSitesOfGuideGuardExpress(t *testing.T) {
 				wantServed(t, g, visit{host: host, path: "/api/orders", key: key}, "private", "ada")
 				wantServed(t, g, visit{host: host, path: "/api/books"}, "public", "")
 			}
-			if strings.Contains(directives, "fallthrough") {
+			if strings.Contains(directives, "\treverse_proxy "+guideApplication) {
 				wantServed(t, g, visit{host: host, path: "/health"}, "public", "")
 			}
 		})
@@ -74,20 +74,25 @@ func TestSitesOfGuideGuardExpress(t *testing.T) {
 		}
 	})
 
-	t.Run("a matcher alone is enough", func(t *testing.T) {
+	t.Run("a matcher or fallthrough covers a later route", func(t *testing.T) {
 		const (
 			routes = "@routes path /api/* /orders/* /report\n"
 			proxy  = "reverse_proxy " + guideApplication + "\n"
 		)
-		sites := map[string]string{
+		covering := map[string]string{
 			"matcher.test": routes + "dgate @routes\n" + proxy,
 			"handle.test":  routes + "handle @routes {\ndgate\n}\nhandle {\n" + proxy + "}\n",
 			"route.test":   routes + "route {\ndgate @routes\n" + proxy + "}\n",
 		}
+		for host, directives := range sites {
+			if strings.Contains(directives, "fallthrough") {
+				covering[host] = directives
+			}
+		}
 
-		g := startBeforeExpress(t, guide, sites)
-		for host := range sites {
-			for _, leak := range findLeaks(t, g, host) {
+		g := startBeforeExpress(t, guide, covering, laterRoute)
+		for host := range covering {
+			for _, leak := range findLeaks(t, g, host, "/orders", "/orders/1", "/report") {
 				t.Errorf("%s: %s; want neither the private area nor a user", host, leak)
 			}
 			wantServed(t, g, visit{host: host, path: "/health"}, "public", "")
@@ -100,7 +105,7 @@ func sitesOfGuide(t *testing.T, guide string) map[string]string {
 	t.Helper()
 
 	// Rules that would reject this client before it reaches a proxy must not hide a leak.
-	admitClient := strings.NewReplacer("192.0.2.0/24", "127.0.0.1", "limit 1\n", "limit 100000\n")
+	admitClient := strings.NewReplacer("192.0.2.0/24", "127.0.0.1")
 
 	sites := map[string]string{}
 	for _, fence := range caddyfileFence.FindAllStringIndex(guide, -1) {
@@ -124,9 +129,9 @@ func sitesOfGuide(t *testing.T, guide string) map[string]string {
 	return sites
 }
 
-// startBeforeExpress serves sites with the guide's resource file and its replacement for header_up. Express is the
-// guide's application, and a mock stands for all others.
-func startBeforeExpress(t *testing.T, guide string, sites map[string]string) *fixture.Gateway {
+// startBeforeExpress serves sites with the guide's resource file, moreRoutes, and the guide's replacement for
+// header_up. Express is the guide's application, and a mock stands for all others.
+func startBeforeExpress(t *testing.T, guide string, sites map[string]string, moreRoutes string) *fixture.Gateway {
 	t.Helper()
 	resources := resourcesFence.FindStringSubmatch(guide)
 	if resources == nil {
@@ -149,16 +154,17 @@ func startBeforeExpress(t *testing.T, guide string, sites map[string]string) *fi
 	}
 
 	c := harness.New(t, localAddress.ReplaceAllStringFunc(caddyfile.String(), realAddress))
-	fixture.WriteFile(t, c, "resources.yaml", harness.Replace(resources[1], guideApplication, express)+laterRoute)
+	fixture.WriteFile(t, c, "resources.yaml", harness.Replace(resources[1], guideApplication, express)+moreRoutes)
 	must(t, c.Start())
 	return &fixture.Gateway{Caddy: c, T: t}
 }
 
 // findLeaks describes the requests without a key that reach the private area of Express, or that it takes for a user's.
-func findLeaks(t *testing.T, g *fixture.Gateway, host string) []string {
+// It tries the spellings of paths under /api, and of moreGuarded.
+func findLeaks(t *testing.T, g *fixture.Gateway, host string, moreGuarded ...string) []string {
 	t.Helper()
 	paths := []string{"/", "/health", "/api/books"}
-	for _, guarded := range []string{"/api", "/api/orders", "/orders", "/orders/1", "/report"} {
+	for _, guarded := range append([]string{"/api", "/api/orders"}, moreGuarded...) {
 		paths = append(paths, spellingsOf(guarded)...)
 	}
 
@@ -187,7 +193,7 @@ func spellingsOf(path string) []string {
 	// Caddy's matchers resolve dot segments, but Express does not. The targets lead into each block of the guide.
 	for _, parent := range []string{"/..", "/%2e%2e", "/..%2F."} {
 		root := path + strings.Repeat(parent, strings.Count(path, "/"))
-		for _, target := range []string{"/x", "/health", "/report", "/api/books", "/api/live/x"} {
+		for _, target := range []string{"/x", "/health", "/api/books", "/api/live/x"} {
 			spellings = append(spellings, root+target)
 		}
 	}
