@@ -17,10 +17,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// fileOfLLMGuide returns the code block of docs/llm.md that has a file name.
-func fileOfLLMGuide(t *testing.T, name string) string {
+// fileOfMCPGuide returns the code block of docs/mcp.md that has a file name.
+func fileOfMCPGuide(t *testing.T, name string) string {
 	t.Helper()
-	guide, err := os.ReadFile("../../docs/llm.md")
+	guide, err := os.ReadFile("../../docs/mcp.md")
 	must(t, err)
 
 	block := regexp.MustCompile("(?ms)^```[a-z]+ " + regexp.QuoteMeta(name) + "\n(.*?)^```").FindSubmatch(guide)
@@ -36,9 +36,9 @@ func TestMCPRecipeServesOfficialSDK(t *testing.T) {
 
 	server := fixture.StartCounterpart(t, "mcp/server.js")
 	g := fixture.Start(t, fixture.Caddyfile)
-	resources := harness.Replace(fileOfLLMGuide(t, "resources-mcp.yaml"), "localhost:8082", server)
+	resources := harness.Replace(fileOfMCPGuide(t, "resources-mcp.yaml"), "localhost:8082", server)
 	fixture.WriteFile(t, g.Caddy, "resources.yaml", resources)
-	fixture.WriteFile(t, g.Caddy, "tools.ts", fileOfLLMGuide(t, "tools.ts"))
+	fixture.WriteFile(t, g.Caddy, "tools.ts", fileOfMCPGuide(t, "tools.ts"))
 	g.CLI("apply", "-f", filepath.Join(g.Dir, "resources.yaml"))
 
 	const current = "2026-07-28"
