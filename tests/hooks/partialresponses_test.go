@@ -144,7 +144,7 @@ func withoutBoundary(a *harness.Answer) string {
 }
 
 // becameWhole reports whether a module that reads the body has turned an unsatisfiable or multiple range into the whole
-// response, as docs/reference/ranges.md describes. partial and whole are responses without the module.
+// response, as docs/hooks.md describes. partial and whole are responses without the module.
 func becameWhole(code string, req harness.Request, partial, got, whole *harness.Answer) bool {
 	noSingleRange := partial.Status == http.StatusRequestedRangeNotSatisfiable ||
 		strings.HasPrefix(partial.Header.Get("Content-Type"), "multipart/byteranges")

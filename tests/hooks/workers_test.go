@@ -37,7 +37,7 @@ type workerCase struct {
 	name, handlers string
 	run            func(*workerClient) string
 	want           string
-	workerd        string // the result there, if it differs; docs/reference/workers.md lists these
+	workerd        string // the result there, if it differs; docs/workers.md lists these
 }
 
 const emptyKeySet = `{"keys":[]}`
