@@ -6,9 +6,11 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
@@ -17,7 +19,9 @@ import (
 const tutorialPage = "../../docs/tutorial.md"
 
 // TestTutorial follows the tutorial from top to bottom, on other ports: it saves each file, makes each edit and runs
-// each command at the point where a reader does. A block of plain text is output of the development server.
+// each command at the point where a reader does. A block of plain text is output of the development server, and an
+// sh block runs on the production server. The API must reach that server with its hook, behind its API key, and with an
+// encryption key that the reader has been shown. The later sections must not undo that.
 func TestTutorial(t *testing.T) {
 	mark.Thorough(t)
 	t.Parallel()
@@ -35,6 +39,7 @@ func TestTutorial(t *testing.T) {
 	r := &tutorialRun{
 		t:       t,
 		caddy:   c,
+		server:  harness.New(t, ""),
 		app:     app,
 		project: &project{t: t, dir: filepath.Join(home, "shop"), log: filepath.Join(c.Dir, "dev.log")},
 		freePorts: strings.NewReplacer(
@@ -47,10 +52,15 @@ func TestTutorial(t *testing.T) {
 		switch {
 		case b.language == "diff":
 			r.project.save(b.name, patched(t, filepath.Join(r.project.dir, b.name), b.text))
+		case b.name == "resources.yaml": // the reader keeps the top, where init has given the project a unique name
+			top, _, _ := strings.Cut(read(t, filepath.Join(r.project.dir, b.name)), "modules:\n")
+			r.project.save(b.name, top+b.text)
 		case b.name != "":
 			r.project.save(b.name, b.text)
 		case b.language == "text":
 			r.awaitDevOutput(b.text)
+		case b.language == "sh":
+			r.runOnServer(b.text)
 		case b.language == "console":
 			for _, s := range consoleSteps("```console\n" + b.text) {
 				if err := r.runStep(s); err != nil {
@@ -60,7 +70,16 @@ func TestTutorial(t *testing.T) {
 		}
 	}
 
-	// Running this one would order a certificate.
+	r.checkEncryptionKey()
+	r.checkGuardedHook(r.server, r.server.Site)
+
+	// After the rehearsal, the canary and the rollback, neither the gateway nor the files have lost the hook.
+	r.checkGuardedHook(c, "https://localhost:"+c.Env()["SITE_PORT"])
+	r.copyProjectToServer()
+	r.serverOutput("dgate-cli apply -f resources.yaml --prune")
+	r.checkGuardedHook(r.server, r.server.Site)
+
+	// The server has run it without the domain, which would order a certificate.
 	if out, err := shell(t, c, "caddy adapt --config Caddyfile.production"); err != nil {
 		t.Errorf("the Caddyfile for production: %v\n%s", err, out)
 	}
@@ -68,12 +87,103 @@ func TestTutorial(t *testing.T) {
 
 // tutorialRun is the state of a reader who follows the tutorial.
 type tutorialRun struct {
-	t         *testing.T
-	caddy     *harness.Caddy
-	project   *project
-	app       string            // the address of the tutorial's application
-	freePorts *strings.Replacer // replaces the page's ports with the test's
-	stopDev   func()
+	t          *testing.T
+	caddy      *harness.Caddy // on the reader's machine
+	server     *harness.Caddy // in production
+	project    *project
+	app        string            // the address of the tutorial's application
+	freePorts  *strings.Replacer // replaces the page's ports with the test's
+	stopDev    func()
+	printedKey string // the encryption key, as the reader has seen it
+}
+
+const encryptionKeyVariable = "DGATE_ENCRYPTION_KEY"
+
+// runOnServer runs commands for the production server. The directory of r.server stands in for /etc/dgate.
+func (r *tutorialRun) runOnServer(script string) {
+	script = strings.NewReplacer(
+		"sudo ", "", "/etc/dgate", r.server.Dir, "https://shop.example.com", r.server.Site,
+	).Replace(script)
+	if rest, ok := strings.CutPrefix(script, "systemctl restart dgate\n"); ok {
+		r.startServer()
+		script = rest
+	}
+	if strings.Contains(script, "$KEY") { // "as in section 6"
+		r.serverOutput("dgate-cli consumer create library")
+		r.server.Setenv("KEY", r.serverOutput("dgate-cli key create library-prod consumer=library -o value"))
+	}
+
+	if key, ok := strings.CutPrefix(r.serverOutput(script), encryptionKeyVariable+"="); ok {
+		r.printedKey = key
+	}
+}
+
+// serverOutput runs a script on the production server, and returns its trimmed standard output.
+func (r *tutorialRun) serverOutput(script string) string {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), harness.Patience)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := r.server.Command(ctx, "sh", "-ec", script)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		r.t.Fatalf("on the server, %s: %v\n%s%s", script, err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// startServer starts the production server as its systemd unit does, but with plain HTTP.
+func (r *tutorialRun) startServer() {
+	t, server := r.t, r.server
+	for line := range strings.Lines(read(t, filepath.Join(server.Dir, "env"))) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		server.Setenv(name, value)
+	}
+	server.Setenv("CADDY_ADMIN", host(server.Admin))
+
+	caddyfile := read(t, filepath.Join(r.project.dir, "Caddyfile.production"))
+	caddyfile = harness.Replace(caddyfile, "/var/lib/dgate", server.Dir)
+	write(t, server.Caddyfile, harness.Replace(caddyfile, "shop.example.com", server.Site))
+	r.copyProjectToServer()
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (r *tutorialRun) copyProjectToServer() {
+	for _, name := range []string{"resources.yaml", "orders.ts"} {
+		write(r.t, filepath.Join(r.server.Dir, name), read(r.t, filepath.Join(r.project.dir, name)))
+	}
+}
+
+// checkGuardedHook checks that a gateway serves the orders only with the API key, and that the hook adds their totals.
+func (r *tutorialRun) checkGuardedHook(c *harness.Caddy, site string) {
+	r.t.Helper()
+	for flags, want := range map[string]string{``: `"status":401`, `-H "X-API-Key: $KEY"`: `"total":18`} {
+		command := "curl -sk " + flags + " " + site + "/api/orders"
+		if out, err := shell(r.t, c, command); err != nil || !strings.Contains(out, want) {
+			r.t.Errorf("%s: got %s (error: %v), want %s", command, out, err, want)
+		}
+	}
+}
+
+// checkEncryptionKey checks that the reader is told to save the key with which the server encrypts its secrets.
+func (r *tutorialRun) checkEncryptionKey() {
+	t, env := r.t, r.server.Env()
+	if r.printedKey == "" || r.printedKey != env[encryptionKeyVariable] {
+		t.Errorf("printed encryption key = %q, want the server's, %q", r.printedKey, env[encryptionKeyVariable])
+	}
+	if !strings.Contains(read(t, tutorialPage), "**Save the printed key") {
+		t.Error("the tutorial does not tell the reader to save the encryption key")
+	}
+
+	// A server that does not use that key generates its own for the first secret.
+	r.serverOutput("dgate-cli secret create payments data=not-a-real-secret")
+	names := strings.Fields(r.serverOutput(`ls "$XDG_DATA_HOME/caddy/dgate"`))
+	if slices.Contains(names, keyring.FileName) {
+		t.Errorf("the server encrypts with its own %s, which the reader has not saved", keyring.FileName)
+	}
 }
 
 // awaitDevOutput waits until the development server has printed a text, in which an ellipsis stands for anything.
