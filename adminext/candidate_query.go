@@ -214,7 +214,7 @@ func parseShares(list string) ([]float64, error) {
 			return nil, invalidParam("canary", "must be a share of the clients such as 5%%, not %q", text)
 		case len(shares) > 0 && share <= shares[len(shares)-1], len(shares) == maxShares:
 			return nil, invalidParam(
-				"canary", "must list up to %d shares in ascending order, such as 5%%,25%%,100%%", maxShares,
+				"canary", "must list up to %d shares in ascending order, such as 5%%,25%%,90%%", maxShares,
 			)
 		}
 		shares = append(shares, share)

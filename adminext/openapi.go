@@ -34,7 +34,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"await":          {"string", "A changed service or secret that a canary must try, as KIND/NAMESPACE/NAME."},
 	"awaitUrl":       {"string", "A URL that a canary must try, as service/NAMESPACE/NAME:POSITION, counted from 0."},
 	"before":         {"integer", "Only transactions before this index."},
-	"canary":         {"string", "Ascending percentages of the traffic, such as 5,25,100."},
+	"canary":         {"string", "Ascending percentages of the traffic, such as 5,25,90."},
 	"canaryBy":       {"string", "What a canary assigns to its share: address (default) or request."},
 	"collection":     {"string", "Name of the collection."},
 	"consistency":    {"string", "local (default), or strong to reflect all committed changes."},

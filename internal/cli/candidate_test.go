@@ -57,7 +57,7 @@ func TestCanaryCommands(t *testing.T) {
 			result{
 				1,
 				plan,
-				"400 error from server: canary must list up to 100 shares in ascending order, such as 5%,25%,100%\n",
+				"400 error from server: canary must list up to 100 shares in ascending order, such as 5%,25%,90%\n",
 			},
 		},
 		{

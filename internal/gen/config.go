@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,6 +44,7 @@ func configPage() ([]byte, error) {
 
 	page := &configWriter{structDocs: docs, titles: map[string]string{}}
 	page.WriteString(configHead)
+	policiesByID := map[string]string{}
 	for _, id := range slices.Sorted(maps.Keys(docs.structsByModuleID)) {
 		title, structName := "`"+id+"`", docs.structsByModuleID[id]
 		if len(docs.fields(structName)) == 0 {
@@ -50,10 +52,14 @@ func configPage() ([]byte, error) {
 		}
 
 		if policy, ok := policiesByStruct[structName]; ok {
-			page.writePolicySection(title, structName, policy)
+			policiesByID[id] = policy
 		} else {
 			page.writeSection(title, structName)
 		}
+	}
+
+	if err := page.writePolicyHandlers(policiesByID); err != nil {
+		return nil, err
 	}
 
 	// Writing a section may append to page.nested.
@@ -77,20 +83,17 @@ func (c *configWriter) writeSection(title, name string) {
 	c.writeTable(title, c.fields(name))
 }
 
-// writePolicySection writes the section for the named struct, which is also a policy. It links to the reference of the
-// policies, and adds only what that leaves out: the comment after its first paragraph, and the fields for sites.
-func (c *configWriter) writePolicySection(title, name, policy string) {
-	fmt.Fprintf(c, "\n## %s\n\nTakes the options of the policy [`%s`](policies.md#%[2]s).\n", title, policy)
-
-	if _, details, ok := strings.Cut(c.types[name].Doc, "\n\n"); ok {
-		fmt.Fprintf(c, "\n%s", details)
+// writePolicyHandlers lists the handlers that are also policies. policies has the name of each one's policy, by its ID.
+func (c *configWriter) writePolicyHandlers(policies map[string]string) error {
+	c.WriteString("\n## Policies\n\nThese handlers take the options of a policy.\n\n| handler | policy |\n| --- | --- |\n")
+	for _, id := range slices.Sorted(maps.Keys(policies)) {
+		table, err := findOptionTable(policies[id])
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(c, "| `%s` | [`%s`](%s) |\n", id, policies[id], table.linkFromReference())
 	}
-
-	siteFields := slices.DeleteFunc(c.fields(name), func(f field) bool { return !f.siteOnly })
-	if len(siteFields) > 0 {
-		c.WriteString("\nA site can also set:\n")
-		c.writeTable(title, siteFields)
-	}
+	return nil
 }
 
 // writeTable writes the fields of the section with the given title, and queues the structs that they use.
@@ -109,7 +112,10 @@ func (c *configWriter) writeTable(title string, fields []field) {
 	}
 }
 
+var punctuation = regexp.MustCompile(`[^\w -]`)
+
 // anchor returns the URL fragment that links to a heading.
 func anchor(title string) string {
-	return strings.NewReplacer("`", "", ".", "", " ", "-").Replace(title)
+	words := punctuation.ReplaceAllString(strings.ToLower(title), "")
+	return strings.ReplaceAll(words, " ", "-")
 }

@@ -8,8 +8,8 @@
 //     compiler finds what has no declaration
 //   - docs/reference/resources.md, the kinds and their fields, from the registry
 //   - docs/reference/config.md, the JSON configuration, from the comments of its structs
-//   - docs/reference/policies.md and internal/resource/policyinfo/policies.json, the policies and their options, from
-//     the registry in the package handlers and the comments of its structs
+//   - internal/resource/policyinfo/policies.json and each policy's table in the manual, the policies and their options,
+//     from the registry in the package handlers and the comments of its structs
 //   - docs/reference/findings.md, the rules of warnings, from the package lint
 //   - docs/reference/cli.md, the commands and their flags, from their help
 //   - the table of roles in docs/reference/admin.md, from what each endpoint of the admin API needs
@@ -36,7 +36,6 @@ var generators = map[string]func() ([]byte, error){
 	"tools/types/surface.ts":                     surfaceModule,
 	"docs/reference/resources.md":                resourcesPage,
 	"docs/reference/config.md":                   configPage,
-	"docs/reference/policies.md":                 policyPage,
 	"docs/reference/findings.md":                 findingsPage,
 	"docs/reference/cli.md":                      cliPage,
 	"docs/reference/admin.md":                    adminPage,
@@ -49,9 +48,13 @@ func run() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		if err := os.WriteFile(name, text, 0o644); err != nil { //nolint:gosec // all may read the repository
+		if err := writeFile(name, text); err != nil {
 			return err
 		}
 	}
-	return nil
+	return fillOptionTables()
+}
+
+func writeFile(name string, text []byte) error {
+	return os.WriteFile(name, text, 0o644) //nolint:gosec // all may read the repository
 }

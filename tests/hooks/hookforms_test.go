@@ -144,7 +144,7 @@ func TestRequestOfHooks(t *testing.T) {
 	})
 }
 
-// These are the rows of the table in docs/reference/modules.md.
+// These are the rows of the table in docs/reference/migrating.md.
 func TestReleasedDifferencesOfForms(t *testing.T) {
 	t.Parallel()
 	fixture.InBothForms(t, func(t *testing.T) {

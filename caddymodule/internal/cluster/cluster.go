@@ -62,9 +62,8 @@ type Cluster struct {
 	// Default: a node without `join` bootstraps alone, and one with `join` never bootstraps.
 	Expect int `json:"expect,omitempty"`
 
-	// `voter` nodes form the Raft quorum: writes need a majority of them. At most five vote; the rest stand by, and one
-	// is promoted when a voter is removed or down for 30 seconds. `edge` nodes never vote: they serve all traffic and
-	// forward writes to the leader. Default: `voter`.
+	// `voter` nodes form the Raft quorum: writes need a majority of them. Those that the quorum does not need are
+	// spares. `edge` nodes never vote: they serve all traffic and forward writes to the leader. Default: `voter`.
 	Role string `json:"role,omitempty"`
 
 	// Whether this node leaves the cluster when Caddy stops, other than by a reload. For nodes that

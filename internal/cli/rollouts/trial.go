@@ -57,7 +57,7 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 	)
 	flags.StringVar(
 		&t.canaryShares, "canary", "",
-		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,100% in turn",
+		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,90% in turn",
 	)
 	flags.Var(
 		(*duration.Flag)(&t.stageDuration), "step",

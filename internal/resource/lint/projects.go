@@ -14,7 +14,7 @@ var (
 			"ones. The message has both.")
 	StillInEffect = define("still-in-effect",
 		"A resource was removed from its files, but not from the gateway. A removed key or route keeps working.",
-		"Declare a [project](../resource-files.md#projects) and apply it with `--prune`, or delete the resource.")
+		"Declare a [project](../projects.md) and apply it with `--prune`, or delete the resource.")
 	StillNeeded = define("still-needed",
 		"A project no longer lists a resource, or a revert would delete it, but it stays because something else "+
 			"depends on it. For example, a collection still has documents, or a consumer still has an issued key.",
@@ -22,7 +22,7 @@ var (
 	ReplacedLeftover = define("replaced-leftover",
 		"Caddy deleted a resource that its files used to list, because it conflicts with one that they list now.",
 		"If you renamed the resource, there is nothing to do. To rename without this warning, declare a "+
-			"[project](../resource-files.md#projects).")
+			"[project](../projects.md).")
 	NamespaceVacated = define("namespace-vacated",
 		"`--prune` deletes all of a project's resources in a namespace. The files may be those of another "+
 			"environment.",
