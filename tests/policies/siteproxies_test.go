@@ -192,6 +192,23 @@ func TestSiteProxyAfterRewriteNeedsGuard(t *testing.T) {
 	}
 }
 
+// A request that needs the guard of a route also counts toward that route's limits.
+func TestSiteProxyAfterRewriteIsLimited(t *testing.T) {
+	t.Parallel()
+	sites := map[string]string{"files": "handle_path /files/* { reverse_proxy APP }; dgate"}
+	const limited = "namespaces: [{name: default, use: [rate-limit: {name: q, limit: 2, window: 1h}]}]"
+	g := startOpenSites(t, "", sites, guardedApp("/api/*")+limited)
+	withKey := "GET /files/api/o X-API-Key=" + g.Consumer("ada")
+
+	if got := g.visit("files", "GET /files/api/o"); got.Status != http.StatusUnauthorized {
+		t.Errorf("without a key: got %s, want 401", got)
+	}
+	g.echoOf("files", withKey)
+	if got := g.visit("files", withKey); got.Status != http.StatusTooManyRequests {
+		t.Errorf("the third request: got %s, want 429", got)
+	}
+}
+
 func TestSiteProxyBesideRewritingRouteNeedsGuard(t *testing.T) {
 	t.Parallel()
 	guarded := map[string]string{

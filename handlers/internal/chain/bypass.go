@@ -92,14 +92,14 @@ func (c *compiled) checksClientsFor(bypass router.Bypass) bool {
 	})
 }
 
-// takesPartIn reports whether a step of the guarded route applies to a request of the route matched.
+// takesPartIn reports whether a step of the guarded route applies to a request of the route matched, which may be nil.
 func (st *step) takesPartIn(bypass router.Bypass, matched *gateway.Route, needsLimits bool) bool {
 	if bypass.RequiresStep(st.index) {
 		return true
 	}
 	// Later guards may read the user, even if the matched route has the same login. Limits keep passwords from being
 	// guessed.
-	isMissingLimit := needsLimits && st.traits.CanRunOnCopy && !matched.HasStepOf(bypass.Route, st.index)
+	isMissingLimit := needsLimits && st.traits.CanRunOnCopy && st.isMissingFrom(matched, bypass.Route)
 	return st.traits.IdentifiesClients || isMissingLimit
 }
 

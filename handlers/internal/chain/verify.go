@@ -135,7 +135,7 @@ func (c *compiled) keepResults(verified, r *http.Request, identity http.Header) 
 func (c *compiled) wrapInMissingSteps(
 	handler caddyhttp.Handler, chain *request.Chain, matched *gateway.Route,
 ) caddyhttp.Handler {
-	isMissing := func(st *step) bool { return matched == nil || !matched.HasStepOf(chain.Match.Route.Route, st.index) }
+	isMissing := func(st *step) bool { return st.isMissingFrom(matched, chain.Match.Route.Route) }
 
 	// A limit that waits for the login runs after all steps.
 	limitFollows := slices.ContainsFunc(c.steps, func(st step) bool {
@@ -161,4 +161,10 @@ func (c *compiled) wrapInMissingSteps(
 		})
 	}
 	return handler
+}
+
+// isMissingFrom reports whether the route matched lacks this step of the route owner. matched is nil if the site itself
+// serves the request, which then has no steps.
+func (st *step) isMissingFrom(matched *gateway.Route, owner *router.Route) bool {
+	return matched == nil || !matched.HasStepOf(owner, st.index)
 }
