@@ -50,7 +50,10 @@ func TestManualShowsNoScaffolding(t *testing.T) {
 
 // A project must not mix apply with the Caddyfile's option resources, so the guides teach one way.
 func TestGuidesTeachApply(t *testing.T) {
-	aboutTheOption := []string{"caddyfile.md", "cluster.md", "install.md", "resource-files.md", "your-caddy.md"}
+	aboutTheOption := []string{
+		"caddyfile.md", "cluster.md", "install.md", "resource-files.md", "your-caddy.md",
+		"tutorial.md", // its server keeps the file of the package, which is another project
+	}
 	for page, text := range manualPages(t) {
 		if slices.Contains(aboutTheOption, filepath.Base(page)) {
 			continue

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -145,6 +146,12 @@ func (r *tutorialRun) startServer() {
 	caddyfile := read(t, filepath.Join(r.project.dir, "Caddyfile.production"))
 	caddyfile = harness.Replace(caddyfile, "/var/lib/dgate", server.Dir)
 	write(t, server.Caddyfile, harness.Replace(caddyfile, "shop.example.com", server.Site))
+	packaged := filepath.Join(server.Dir, "resources.d")
+	if err := os.Mkdir(packaged, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(packaged, "project.yaml"), read(t, "../../packaging/resources.d/project.yaml"))
+
 	r.copyProjectToServer()
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
