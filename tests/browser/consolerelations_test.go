@@ -100,7 +100,7 @@ func consoleSwitcher(t *testing.T, c *harness.Caddy, p page) {
 	p.choose(".switcher", "west")
 	p.texts(".row > :first-child", "of-west")
 	p.show("#/history")
-	p.texts(".row > :last-child", "created consumer west/of-west")
+	p.texts(".row > :last-child", "created consumer west/of-west|created namespace west")
 	p.show("#/consumer/+")
 	p.await(`document.querySelector("[data-at=namespace]")?.value === "west"`)
 	p.show("#/namespace/west")

@@ -365,7 +365,8 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 		slices.ContainsFunc(n.chain(served), func(s step) bool { return s.rewrites })
 	v, rejecting := c.config.evaluate(literal, served, visit{anyPath: literal.path != r.sent() && rewrites}, true)
 	if rejecting != nil {
-		t.Fatalf("route %s served the request, although its step %s rejects it", servedBy, toJSON(rejecting))
+		t.Fatalf("route %s served the request, although its step %s rejects it; its steps are %s",
+			servedBy, toJSON(rejecting), toJSON(n.chain(served)))
 	}
 
 	return v.users, n.chain(served)

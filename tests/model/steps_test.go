@@ -439,7 +439,7 @@ func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 			v.identity["X-User"] = key.user
 		}
 		if options["forward"] == false {
-			v.removed = map[string]*credential{toJSON(places): key}
+			v.removed[toJSON(places)] = key
 			for _, p := range places {
 				if p != inAuthorization || (v.bearer() != nil && v.bearer().value == key.value) {
 					v.credentials[p] = nil
