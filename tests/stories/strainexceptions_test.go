@@ -10,6 +10,7 @@ import (
 const (
 	overspends     = "running requests overspend a budget"
 	limitsInFlight = "it limits requests in flight"
+	clientLeaves   = "a Worker's request that its client leaves does not name the upstream"
 )
 
 // strainExceptions lists the invariants that a request need not meet. The example and the request are named like their
@@ -19,10 +20,12 @@ var strainExceptions = []struct {
 	invariants       []invariant
 	because          string
 }{
+	{"docs-idempotency", "payments", []invariant{crowded, bounded, recovery, noticed}, "all its clients send one key"},
 	{"docs-llm", "chat", []invariant{crowded}, overspends},
 	{"docs-llm", "embeddings", []invariant{crowded}, overspends},
 	{"docs-rate-limits", "reports", []invariant{crowded, bounded, recovery}, limitsInFlight},
-	{"docs-recipes", "meter", []invariant{noticed}, "a Worker's request that its client leaves does not name the upstream"},
+	{"docs-recipes", "meter", []invariant{noticed}, clientLeaves},
+	{"docs-workers", "front", []invariant{noticed}, clientLeaves},
 	{"docs-your-caddy", "site", []invariant{noticed}, "Caddy's own proxy serves it"},
 	{"examples-llm", "openai", []invariant{crowded}, overspends},
 	{"examples-llm", "anthropic", []invariant{crowded}, overspends},
