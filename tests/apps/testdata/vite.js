@@ -7,7 +7,9 @@ import { createServer } from "node:http";
 
 export async function serve({ url, data }) {
   const vite = await import("vite");
-  const server = await vite.createServer({ root: data, server: { host: url.hostname, port: Number(url.port) } });
+  // Vite would take the writing of the page for an edit, and reload it.
+  const watch = { ignored: ["**/*.html"] };
+  const server = await vite.createServer({ root: data, server: { host: url.hostname, port: Number(url.port), watch } });
   server.ws.on("ping", (_, client) => client.send("pong"));
   // If its WebSocket fails at a proxy, the page connects directly, which would hide that failure.
   server.httpServer.prependListener("upgrade", (request, socket) => {
