@@ -57,8 +57,9 @@ func TestEndlessWorkIsStopped(t *testing.T) {
 		kind Kind
 	}{
 		"time": {Limits{Timeout: 300 * time.Millisecond, CPU: forever}, `for (;;) readJson()`, Timeout},
-		"memory": {
-			Limits{Timeout: forever, CPU: forever}, `const a = []; for (;;) a.push(JSON.parse(text))`, Heap,
+		"memory": { // each result shares the text, and adds only its index
+			Limits{Timeout: forever, CPU: forever, Heap: 4 << 20},
+			`const a = []; for (;;) a.push(JSON.parse(text))`, Heap,
 		},
 		"memory, one piece": { // with a reviver, the whole text is parsed at once
 			Limits{Timeout: forever, CPU: forever, Heap: 4 << 20}, `JSON.parse(text, (_, v) => v)`, Heap,
