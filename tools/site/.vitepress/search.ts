@@ -30,7 +30,7 @@ export const miniSearch = {
 const guides = {
   "getting started": "tutorial",
   "rate limiting": "rate-limits",
-  "load balancing": "services",
+  "load balancing": "load-balancing",
   "basic auth": "authentication",
   "static files": "recipes",
   "wildcard certificate": "your-caddy",
