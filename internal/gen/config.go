@@ -85,7 +85,8 @@ func (c *configWriter) writeSection(title, name string) {
 
 // writePolicyHandlers lists the handlers that are also policies. policies has the name of each one's policy, by its ID.
 func (c *configWriter) writePolicyHandlers(policies map[string]string) error {
-	c.WriteString("\n## Policies\n\nThese handlers take the options of a policy.\n\n| handler | policy |\n| --- | --- |\n")
+	c.WriteString("\n## Policies\n\nThese handlers take the options of a policy.\n")
+	c.WriteString("\n| handler | policy |\n| --- | --- |\n")
 	for _, id := range slices.Sorted(maps.Keys(policies)) {
 		table, err := findOptionTable(policies[id])
 		if err != nil {

@@ -49,7 +49,7 @@ func findOptionTable(policy string) (optionTable, error) {
 	}
 
 	if len(found) != 1 {
-		return optionTable{}, fmt.Errorf("%d pages in docs have this table, but exactly one must:\n%s", len(found), head)
+		return optionTable{}, fmt.Errorf("%d pages in docs have this table, want one:\n%s", len(found), head)
 	}
 	return found[0], nil
 }

@@ -12,7 +12,8 @@ import (
 // Reply is what has come of one attempt.
 type Reply struct {
 	Service *resource.Service
-	// URLIndex is the position in the service's urls, or -1 if no upstream was available or a script has chosen another.
+	// URLIndex is the position in the service's urls, or -1 if no upstream was available or a script has chosen
+	// another.
 	URLIndex int
 	// Status is that of the response, or its equivalent for a gRPC status. It is 502 if there is no response.
 	Status int

@@ -10,6 +10,7 @@ func TestResponsesBeforeTheBaseline(t *testing.T) {
 	t.Parallel()
 	const early, later = 15, 100
 	const usual = 600 * time.Millisecond
+	route := Route{Namespace: "n", Name: "r"}
 
 	for name, tt := range map[string]struct {
 		took time.Duration // the early responses
@@ -21,7 +22,7 @@ func TestResponsesBeforeTheBaseline(t *testing.T) {
 		r := newRun(1, later*time.Second, 0.5)
 		r.rec.MaxLatency = DefaultMaxLatency
 		respond := func(inCanary bool, took time.Duration) {
-			request := OpenRequest{Route: Route{Namespace: "n", Name: "r"}, InCanary: inCanary, maxLatency: r.rec.MaxLatency}
+			request := OpenRequest{Route: route, InCanary: inCanary, maxLatency: r.rec.MaxLatency}
 			request.latency.Store(int64(took))
 			r.nodes[0].CountResponse(&request, 200, false)
 		}
