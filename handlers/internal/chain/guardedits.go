@@ -17,6 +17,9 @@ type guardEdits struct {
 	headers        []headerEdit
 	removedCookies []string // names
 	removedParams  []string // name=value, as in the query
+
+	// ownCredentials are checked by steps of the request's own route, which also decide whether they are forwarded.
+	ownCredentials request.Credentials
 }
 
 // headerEdit has the values of a header before and after the guards. nil stands for none.
@@ -27,7 +30,7 @@ type headerEdit struct {
 
 // mayNeedCredentials reports whether a step may need a credential that the guard of another route removes.
 func mayNeedCredentials(st step) bool {
-	return st.traits.IdentifiesClients || st.traits.ChecksClients()
+	return st.traits.IdentifiesClients || (st.traits.ChecksClients() && !st.traits.ChecksAddress)
 }
 
 // record notes how verified differs from r, of which it is a copy. It leaves out identityHeaders, which are set at

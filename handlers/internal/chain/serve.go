@@ -79,7 +79,7 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	}
 
 	// The credentials that the guards of other routes remove must stay until the route's own steps have seen them.
-	edits := new(guardEdits)
+	edits := &guardEdits{ownCredentials: compiledChain.credentialsAlwaysRead()}
 	run.last = edits.applyBefore(last)
 	return run.noteOutcome(state, r, s.verifyOtherRoutes(match, w, r, edits, &run.links[0]))
 }

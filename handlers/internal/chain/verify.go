@@ -27,7 +27,7 @@ func preferAmbiguityError(rejection, ambiguity error) error {
 // VerifyAmbiguousPath handles a request with an ambiguous path: an upstream might interpret it as the path of other
 // routes. The request must satisfy the steps of those routes that its own route lacks, and only then is it passed to
 // next. m.Route may be nil. The steps run on a copy of the request, so the original gains only their identity headers,
-// and the [guardEdits] of a bypass.
+// and their [guardEdits].
 func (s *Set) VerifyAmbiguousPath(
 	m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) error {
@@ -47,7 +47,7 @@ func (s *Set) verifyOtherRoutes(
 	request.StateOf(r).MarkUncacheable() // the result depends on the client, so no cache may store it
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
-		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity); !passed {
+		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity, edits); !passed {
 			return err
 		}
 	}
@@ -68,10 +68,12 @@ func (s *Set) verifyOtherRoutes(
 }
 
 // verifyForRoute does the work of VerifyAmbiguousPath for one other route. It runs the steps of that route that the
-// matched route lacks, regardless of their conditions, and adds the identity headers that they set to identity. passed
-// is false if a step rejects the request: it has then either returned err or written a response.
+// matched route lacks, regardless of their conditions. It adds the identity headers that they set to identity, and
+// the keys that they remove to edits. passed is false if a step rejects the request: it has then either returned err or
+// written a response.
 func (s *Set) verifyForRoute(
-	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
+	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request,
+	identity http.Header, edits *guardEdits,
 ) (passed bool, err error) {
 	otherChain := s.acquire(other.Chain)
 	defer s.release(otherChain)
@@ -89,6 +91,7 @@ func (s *Set) verifyForRoute(
 	// This handler is reached only if all steps admit the request.
 	onAdmitted := caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		otherChain.keepResults(verified, r, identity)
+		edits.recordRemovedKeys(r, verified, otherChain)
 		passed = true
 		return nil
 	})
