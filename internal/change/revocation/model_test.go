@@ -25,7 +25,7 @@ func TestRevokedStaysRevoked(t *testing.T) {
 	ca := newAuthority(t)
 	for seed := range uint64(*runs) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m := newModel(t, ca, seed)
+			m := newModel(t, ca, seedtest.Rand(seed, 0))
 			for range 60 {
 				m.step()
 			}
@@ -50,9 +50,9 @@ type model struct {
 	transactions []uint64
 }
 
-func newModel(t *testing.T, ca *authority, seed uint64) *model {
+func newModel(t *testing.T, ca *authority, random *rand.Rand) *model {
 	m := &model{
-		site: newSite(t, keyring.NewKEK()), Rand: seedtest.Rand(seed, 0), ca: ca,
+		site: newSite(t, keyring.NewKEK()), Rand: random, ca: ca,
 		revoked: map[string]bool{}, everRevoked: map[string]bool{}, isFromFile: map[string]bool{},
 	}
 	m.project = pick(m, "", "shop")
