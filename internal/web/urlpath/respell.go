@@ -28,15 +28,19 @@ const maxRespelled = 64
 // has /files/a%2Fb, the path /v2/a/b becomes /v2/a%2Fb, and the name stays one segment.
 func EscapeKeepingSpelling(u *url.URL, path string) string {
 	original := u.EscapedPath()
-	if path == u.Path || path == toValidUTF8(u.Path) {
+	before := toValidUTF8(u.Path)
+	if path == u.Path || path == before {
 		return original
 	}
 
 	// Find the segments whose original spelling differs from the default one.
 	var spans []span
 	searches := 0
+	offset := 0 // of the next segment in before
 	for segment := range strings.SplitSeq(original, "/") {
 		value := toValidUTF8(decode(segment))
+		place := span{start: offset, end: offset + len(value)}
+		offset = place.end + len("/")
 		if segment == escape(value) {
 			continue
 		}
@@ -45,7 +49,11 @@ func EscapeKeepingSpelling(u *url.URL, path string) string {
 		if searches > maxRespelled {
 			break
 		}
-		if s, ok := locateSegment(path, value, spans); ok {
+		s, found := locateByNeighbors(path, before, place)
+		if !found || s.overlapsAny(spans) {
+			s, found = locateSegment(path, value, spans)
+		}
+		if found {
 			s.escaped = segment
 			if path[s.start:s.end] != value { // the letter case differs
 				s.escaped = strings.ReplaceAll(escape(path[s.start:s.end]), "/", "%2F")
@@ -77,6 +85,20 @@ type span struct {
 	escaped    string
 }
 
+func (s span) overlapsAny(others []span) bool {
+	return slices.ContainsFunc(others, func(other span) bool { return s.start < other.end && other.start < s.end })
+}
+
+// locateByNeighbors finds the segment at a place of before in path, if all that follows it or all that precedes it is
+// unchanged. Its text alone may mislead: in /a/b/a%2Fb, it also comes earlier.
+func locateByNeighbors(path, before string, place span) (span, bool) {
+	if strings.HasSuffix(path, "/"+before[place.start:]) {
+		shift := len(path) - len(before)
+		return span{start: place.start + shift, end: place.end + shift}, true
+	}
+	return place, strings.HasPrefix(path+"/", before[:place.end]+"/")
+}
+
 // locateSegment finds a value between slashes in a path, ignoring the case of ASCII letters, outside of the spans that
 // are taken.
 func locateSegment(path, value string, taken []span) (span, bool) {
@@ -89,7 +111,7 @@ func locateSegment(path, value string, taken []span) (span, bool) {
 			return span{}, false
 		}
 		s := span{start: from + i + 1, end: from + i + len(value) - 1}
-		if !slices.ContainsFunc(taken, func(t span) bool { return s.start < t.end && t.start < s.end }) {
+		if !s.overlapsAny(taken) {
 			return s, true
 		}
 		from = s.start
