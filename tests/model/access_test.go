@@ -446,7 +446,10 @@ func (c *testCase) checkWarned(t *rapid.T, before config, response string) {
 		}
 
 		_, guard := before.evaluate(r, from, visit{}, true)
-		if guard == nil || !c.config.admits(r) || c.check(t, r).page == nil {
+		if guard == nil || (guard.redirects && guard.when == nil) { // a redirect of all clients needs no warning
+			continue
+		}
+		if !c.config.admits(r) || c.check(t, r).page == nil {
 			continue
 		}
 		if !exposureWarning.MatchString(response) {

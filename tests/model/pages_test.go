@@ -494,6 +494,9 @@ func (m *upstreamModel) checkScoped(host string) {
 	if s.deny && own.public && own.service != other.service { // no route publishes the other reading on this service
 		return
 	}
+	if s.isGuardedOnOtherHosts(p) || s.isGuardedOnOtherHosts(decoded) { // predict does not know those steps
+		return
+	}
 	if got := m.send(insider, p.plain(), 0); !got.through {
 		m.report(fmt.Sprint("a scoped package gets ", got.status), "%+v sent %s", insider, p.plain())
 	} else if own != other && s.predict(visitor{}, decoded) != "served" {

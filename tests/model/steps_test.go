@@ -26,6 +26,7 @@ type step struct {
 	guard     bool              // it rejects clients for who they are
 	identity  []string          // the headers that it sets from credentials
 	rewrites  bool
+	redirects bool
 	always    bool // it takes no condition
 	undecided undecided
 
@@ -526,7 +527,10 @@ func (g generator) caddy(t *rapid.T) step {
 	case "error":
 		return step{options: "error 403", guard: true, run: func(*visit) bool { return false }}
 	case "redir":
-		return step{options: "redir https://moved.test{uri}", guard: true, run: func(*visit) bool { return false }}
+		return step{
+			options: "redir https://moved.test{uri}", guard: true, redirects: true,
+			run: func(*visit) bool { return false },
+		}
 	}
 
 	return step{options: "header X-Frame-Options DENY"}
