@@ -287,6 +287,17 @@ func TestRestoreUndoesPruning(t *testing.T) {
 	}
 }
 
+func TestRestoreOfCredentialsKeepsRevocationsOfBackup(t *testing.T) {
+	s := siteWithAda(t)
+	s.apply("file", apiKey("leaked", 0))
+	s.apply("command", expired(apiKey("leaked", 0)))
+	s.forget()
+
+	s.restore(s.backup(), history.Restore)
+	s.apply("file", apiKey("leaked", 0))
+	s.wantAllowed("after the files")
+}
+
 func TestRestoreOfWrongBackupCanBeCorrected(t *testing.T) {
 	s := siteWithAda(t)
 	older := s.backup()

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
@@ -71,6 +72,9 @@ func (m *model) fail(format string, args ...any) {
 func (m *model) allowed() []string { return allowedBy(m.stored(), m.ca) }
 
 func (m *model) step() {
+	// Files may list the name of a key that was issued by hand. Accepting that must not bring back a revoked one.
+	m.accepted = []string{string(lint.OverwrittenEdit)}
+
 	pick(m,
 		m.editByHand, m.editByHand, m.editByHand, m.editByHand, m.deploy, m.deploy, m.deploy, m.deploy,
 		m.loadOnNode, m.importFile, m.revertKeeping, m.takeBackup, m.restoreBackup, m.changeCircumstances,

@@ -335,7 +335,8 @@ func (r *Restore) replacementOp(ctx context.Context, key resource.Key, obj resou
 	return state.Put(obj, state.Condition{})
 }
 
-// mergedRecords returns the records of the backup, with those of the store added.
+// mergedRecords returns the records of the backup, with those of the store added. Only the latter can be lifted: a key
+// that was made to expire before the backup must not get its old expiry from files.
 func (r *Restore) mergedRecords() (recordSet, error) {
 	stored := slices.DeleteFunc(slices.Clone(r.backup.Records), func(rec state.Record) bool {
 		return rec.Key.Kind != state.Revocation
@@ -347,7 +348,9 @@ func (r *Restore) mergedRecords() (recordSet, error) {
 
 	for holder, rec := range r.ledger.records {
 		for g := range rec.grants {
-			merged.add(holder, g)
+			if !r.lifted[g] {
+				merged.add(holder, g)
+			}
 		}
 	}
 	for holder, rec := range r.ledger.lists {
@@ -355,11 +358,9 @@ func (r *Restore) mergedRecords() (recordSet, error) {
 	}
 	// The restore discards the history since the backup, and a later backup may have what was revoked in that time.
 	for g, fate := range r.ledger.fates {
-		if fate.isByHand && fate.time.After(r.backup.Header.Taken) {
+		if fate.isByHand && fate.time.After(r.backup.Header.Taken) && !r.lifted[g] {
 			merged.add(fate.holder, g)
 		}
 	}
-
-	merged.lift(r.lifted)
 	return merged, nil
 }

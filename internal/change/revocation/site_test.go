@@ -25,6 +25,8 @@ type site struct {
 	store *changetest.Store
 	keys  *keyring.Keyring
 	kek   *keyring.KEK
+
+	accepted []string // the warnings that each change accepts
 }
 
 // newSite returns a store whose nodes all support records.
@@ -59,7 +61,8 @@ func (s *site) must(err error) {
 
 // from returns the context of a change with a [state.Origin.Source].
 func (s *site) from(source string) context.Context {
-	return state.WithOrigin(s.Context(), state.Origin{Source: source})
+	ctx := change.WithStrictness(s.Context(), lint.Options{Ignore: s.accepted})
+	return state.WithOrigin(ctx, state.Origin{Source: source})
 }
 
 // apply makes changes, which are resources to store and keys to delete.
