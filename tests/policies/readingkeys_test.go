@@ -109,3 +109,19 @@ func TestOtherReadingsLeavePasswordsAndHeaders(t *testing.T) {
 	expectUpstreamHeader(g, "/shop/staff", "Authorization", "", sent)
 	expectUpstreamHeader(g, "/shop/search", "X-Tenant", "acme")
 }
+
+func TestOtherReadingsLeaveKeysToLaterDirectives(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, siteWith(`route {
+		dgate {
+			fallthrough
+		}
+		dgate_key_auth
+		respond site
+	}`))
+	g.On("/admin/*", fixture.Use(fixture.With("key-auth", fields{})))
+	g.Expect(`
+		401 GET /elsewhere
+		200 GET /elsewhere key
+		200 GET /Admin/x key`)
+}

@@ -131,6 +131,8 @@ func (c *compiled) keepResults(verified, r *http.Request, identity http.Header) 
 	}
 	// A limit that both routes have must count the request only once.
 	request.StateOf(r).CountedLimits = request.StateOf(verified).CountedLimits
+	// A later directive of the site may check a key that r is about to lose.
+	request.StateOf(r).TakeRemovedCredentials(request.StateOf(verified))
 }
 
 // wrapInMissingSteps wraps handler in those steps of c that can run on a copy of a request, and that the matched route

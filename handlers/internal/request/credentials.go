@@ -175,6 +175,13 @@ func (s *State) RemovedCredential(locations string) string {
 	return ""
 }
 
+// TakeRemovedCredentials replaces the removed credentials with those of copied, the state of a copy of the request.
+func (s *State) TakeRemovedCredentials(copied *State) {
+	if removed := copied.removedCredentials(); removed != nil {
+		s.ensureOptional().removedCredentials = removed
+	}
+}
+
 func (s *State) removedCredentials() []removedCredential {
 	if s.optional == nil {
 		return nil
