@@ -211,7 +211,9 @@ func combineAmbiguities(a, b *router.Ambiguity) *router.Ambiguity {
 		return b
 	}
 
-	a.Bypasses = append(a.Bypasses, b.Bypasses...)
+	for _, bypass := range b.Bypasses {
+		a.AddBypass(bypass)
+	}
 	for _, route := range b.Routes {
 		if !slices.Contains(a.Routes, route) {
 			a.Routes = append(a.Routes, route)

@@ -460,6 +460,9 @@ func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 			// rejects that as a precaution. For /admin/ it can evaluate the condition.
 			return "/admin is rejected as a spelling of /admin/"
 
+		case !plain.through && s.isGuardedOnOtherHosts(*got.page) && served.hasOwnGuard():
+			return "a route with a guard of its own" // that opens the paths which other hosts guard
+
 		case owner == nil && !plain.through && (!s.deny || !served.public) &&
 			(served.pattern == "" || !hiddenDots.MatchString(w.path)):
 			return "a reading without a route" // or /npm/@scope%2Fname would need a second route

@@ -300,6 +300,11 @@ func (s site) chain(r siteRoute) []siteStep {
 	return slices.Concat(s.use, r.use)
 }
 
+// hasOwnGuard reports whether a route lists a step that admits clients, without a condition.
+func (r siteRoute) hasOwnGuard() bool {
+	return slices.ContainsFunc(r.use, func(s siteStep) bool { return s.admits && s.when == nil })
+}
+
 // isPortable reports whether a route can accept the request of another.
 func (s site) isPortable(r siteRoute) bool {
 	guarded := slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.admits && s.when == nil })

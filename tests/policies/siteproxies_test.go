@@ -102,6 +102,35 @@ func TestSiteProxyIsNoWayAroundGuard(t *testing.T) {
 	}
 }
 
+// A route with hosts takes the plain path from a guarded route without them, whose guard it must then pass. So must the
+// other spellings of that path.
+func TestSiteProxyIsNoWayAroundGuardOfAllHosts(t *testing.T) {
+	t.Parallel()
+	sites := map[string]string{
+		"matcher": "dgate /api/*; reverse_proxy APP",
+		"rest":    "route { dgate { fallthrough }; reverse_proxy APP }",
+	}
+	g := startOpenSites(t, "", sites, `
+services: [{name: app, urls: ["APP"]}]
+routes:
+  - {name: open, hosts: [matcher, rest], paths: [/api/*], service: app}
+  - {name: admin, paths: [/api/admin/*], service: app, use: [key-auth: {}]}
+`)
+	key := g.Consumer("ada")
+
+	for host := range sites {
+		for _, path := range []string{
+			"/api/admin/x", "//api/admin/x", "/api%2Fadmin/x", "/api;v=1/admin/x", "/API/admin/x", `/api\admin/x`,
+		} {
+			if got := g.visit(host, "GET "+path); got.Status == http.StatusOK {
+				t.Errorf("%s: GET %s without a key got 200, want a refusal", host, path)
+			}
+		}
+		g.echoOf(host, "GET /api;v=1/admin/x X-API-Key="+key)
+		g.echoOf(host, "GET /api;v=1/orders")
+	}
+}
+
 func TestSiteProxyKeepsItsRequests(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct{ site, path, upstream string }{

@@ -212,6 +212,13 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 
 	path := urlpath.Normalize(m.Path)
 	err := s.checkAmbiguityOrRedirect(&m, s.lookup(method, path), method, path)
+	if err == nil && m.mayHaveOtherReadings() {
+		var readings []string
+		readings, err = m.readings()
+		for _, reading := range readings {
+			s.checkBypassesOfReading(&m, method, reading)
+		}
+	}
 	err = cmp.Or(err, s.err) // s.err is set if a condition could not be evaluated
 	s.err = nil
 	if err != nil {

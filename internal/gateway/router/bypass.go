@@ -97,8 +97,7 @@ func (s *search) checkBypasses(m *Match, method string) *httpmsg.StatusError {
 
 // checkBypassesOf is checkBypasses for open, which is the route of m or one of its shares.
 func (s *search) checkBypassesOf(m *Match, open *Route, method string) *httpmsg.StatusError {
-	// Among direct routes, a more specific one would have got the request.
-	if open.listsAdmitter || (s.guardedPaths.indirect == 0 && open.isDirect()) {
+	if !s.mayBeSecondWay(open) {
 		return nil
 	}
 
@@ -117,6 +116,13 @@ func (s *search) checkBypassesOf(m *Match, open *Route, method string) *httpmsg.
 		}
 	}
 	return nil
+}
+
+// mayBeSecondWay reports whether the requests of a route may need the guards of other routes.
+func (s *search) mayBeSecondWay(open *Route) bool {
+	// Among direct routes, a more specific one would have got the request.
+	allAreDirect := s.guardedPaths.indirect == 0 && open.isDirect()
+	return !open.listsAdmitter && !allAreDirect
 }
 
 // forwardedRequest is a request on its way to one application.
@@ -216,14 +222,18 @@ func (m *Match) addBypass(guarded *Route, path string, guards []Guard) {
 	if m.Ambiguity == nil {
 		m.Ambiguity = &Ambiguity{Err: bypass.Err}
 	}
+	m.Ambiguity.AddBypass(bypass)
+}
 
+// AddBypass adds a bypass, unless that would only run the same guards again.
+func (a *Ambiguity) AddBypass(bypass Bypass) {
 	// Another reading needs another run only if a condition can tell them apart.
 	isRepeat := func(known Bypass) bool {
-		samePath := known.Path == bypass.Path || guarded.pathConditions == nil
-		return known.Route == guarded && samePath && slices.Equal(known.Guards, guards)
+		samePath := known.Path == bypass.Path || bypass.Route.pathConditions == nil
+		return known.Route == bypass.Route && samePath && slices.Equal(known.Guards, bypass.Guards)
 	}
-	if !slices.ContainsFunc(m.Ambiguity.Bypasses, isRepeat) {
-		m.Ambiguity.Bypasses = append(m.Ambiguity.Bypasses, bypass)
+	if !slices.ContainsFunc(a.Bypasses, isRepeat) {
+		a.Bypasses = append(a.Bypasses, bypass)
 	}
 }
 
