@@ -344,7 +344,11 @@ func (s site) isGuardedOnOtherHosts(p sitePage) bool {
 	own, _ := s.routeOf(p)
 	return own != nil && slices.ContainsFunc(s.routes, func(r siteRoute) bool {
 		moreSpecific := slices.Index(sitePatterns, r.pattern) < slices.Index(sitePatterns, own.pattern)
-		return moreSpecific && r.host != own.host && sitePatternExprs[r.pattern].MatchString(p.path) &&
+		// A step whose condition lists paths is as specific as they are.
+		listsPage := slices.ContainsFunc(s.chain(r), func(step siteStep) bool {
+			return step.when != nil && strings.HasPrefix(step.when.source, "path(") && step.when.allows(p)
+		})
+		return (moreSpecific || listsPage) && r.host != own.host && sitePatternExprs[r.pattern].MatchString(p.path) &&
 			len(s.chain(r)) > 0
 	})
 }
