@@ -102,32 +102,46 @@ func TestSiteProxyIsNoWayAroundGuard(t *testing.T) {
 	}
 }
 
-// A route with hosts takes the plain path from a guarded route without them, whose guard it must then pass. So must the
-// other spellings of that path.
-func TestSiteProxyIsNoWayAroundGuardOfAllHosts(t *testing.T) {
+// Because of their hosts, an open route takes the plain path from a guarded one. The path's other spellings have no
+// route, and must not get to the application without that guard.
+func TestSiteProxyIsNoWayAroundHiddenGuard(t *testing.T) {
 	t.Parallel()
 	sites := map[string]string{
 		"matcher": "dgate /api/*; reverse_proxy APP",
 		"rest":    "route { dgate { fallthrough }; reverse_proxy APP }",
 	}
-	g := startOpenSites(t, "", sites, `
-services: [{name: app, urls: ["APP"]}]
-routes:
-  - {name: open, hosts: [matcher, rest], paths: [/api/*], service: app}
-  - {name: admin, paths: [/api/admin/*], service: app, use: [key-auth: {}]}
-`)
-	key := g.Consumer("ada")
+	spellings := []string{
+		"//api/admin/x", "/api%2Fadmin/x", "/api;v=1/admin/x", `/api\admin/x`, "/API/admin/x", "//API/admin/x",
+		"/x/../api/admin/x", "/./api/admin/x",
+	}
 
-	for host := range sites {
-		for _, path := range []string{
-			"/api/admin/x", "//api/admin/x", "/api%2Fadmin/x", "/api;v=1/admin/x", "/API/admin/x", `/api\admin/x`,
-		} {
-			if got := g.visit(host, "GET "+path); got.Status == http.StatusOK {
-				t.Errorf("%s: GET %s without a key got 200, want a refusal", host, path)
+	for name, routes := range map[string]struct{ open, guarded string }{
+		"open route has hosts":    {open: "service: app, hosts: [matcher, rest]"},
+		"and another application": {open: "service: other, hosts: [matcher, rest]"},
+		"and strips its prefix":   {open: "service: app, hosts: [matcher, rest], stripPath: true"},
+		"guarded route has hosts": {open: "service: app", guarded: ", hosts: [admin.test]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := startOpenSites(t, "", sites, `
+services: [{name: app, urls: ["APP"]}, {name: other, urls: ["OTHER"]}]
+routes:
+  - {name: open, paths: [/api/*], `+routes.open+`}
+  - {name: admin, paths: [/api/admin/*], service: app, use: [key-auth: {}]`+routes.guarded+`}
+`)
+			key := g.Consumer("ada")
+
+			for host := range sites {
+				for _, path := range spellings {
+					if got := g.visit(host, "GET "+path); got.Status == http.StatusOK {
+						t.Errorf("%s: GET %s without a key got 200, want a refusal", host, path)
+					}
+				}
+				g.echoOf(host, "GET /api;v=1/admin/x X-API-Key="+key)
+				g.echoOf(host, "GET /api;v=1/orders")
+				g.echoOf(host, "GET /About")
 			}
-		}
-		g.echoOf(host, "GET /api;v=1/admin/x X-API-Key="+key)
-		g.echoOf(host, "GET /api;v=1/orders")
+		})
 	}
 }
 

@@ -212,12 +212,9 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 
 	path := urlpath.Normalize(m.Path)
 	err := s.checkAmbiguityOrRedirect(&m, s.lookup(method, path), method, path)
-	if err == nil && m.mayHaveOtherReadings() {
-		var readings []string
-		readings, err = m.readings()
-		for _, reading := range readings {
-			s.checkBypassesOfReading(&m, method, reading)
-		}
+	if err == nil {
+		hadDots := m.Path != escaped
+		err = s.checkHiddenGuardsOfPath(&m, method, hadDots)
 	}
 	err = cmp.Or(err, s.err) // s.err is set if a condition could not be evaluated
 	s.err = nil

@@ -72,4 +72,5 @@
 // A second way to a guarded path:
 //   - application.go: the patterns of a route as its application sees them. guardedpaths.go: their index
 //   - claims.go: the guarded patterns that apply to a forwarded path. bypass.go: the guards that a request must pass
+//   - hiddenguards.go: those guards for a request without a route, whose reading leads to an open one
 package router

@@ -3,7 +3,6 @@ package router
 import (
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
@@ -78,34 +77,6 @@ func (rt *Router) CheckSiteBypasses(r *http.Request, conditions Evaluator, proxy
 
 	// The site has chosen to keep the request from a route that knows the path by the same name.
 	return ambiguityOfSite(slices.DeleteFunc(m.Ambiguity.Bypasses, func(b Bypass) bool { return b.Route.keepsPath() }))
-}
-
-// checkBypassesOfReading is for a request that no route serves. If its escaped reading leads to a route that is a
-// second way to a guarded path, it requires the guards that a request of this route would have to pass.
-func (s *search) checkBypassesOfReading(m *Match, method, reading string) {
-	path := urlpath.Normalize(reading)
-	s.pathOverride = path // what conditions see
-	s.repeatedValueNumber = 0
-	entry := s.lookup(strings.ToUpper(method), path)
-	if entry == nil {
-		return
-	}
-
-	asIfRouted := Match{Route: entry.Route, Path: reading, Ambiguity: m.Ambiguity}
-	for _, open := range entry.Route.ServingRoutes() {
-		// The application gets the path as it is, so a route that changes it says nothing about the request.
-		if !s.mayBeSecondWay(open) || !open.keepsPath() {
-			continue
-		}
-		for _, destination := range open.Destinations {
-			request := forwardedRequest{
-				route: open, method: method, clientPath: reading,
-				trees: s.guardedPaths.byApplication[destination.Application],
-			}
-			s.checkForwardedReading(&asIfRouted, &request, path)
-		}
-	}
-	m.Ambiguity = asIfRouted.Ambiguity
 }
 
 // checkRoutedPath requires the guards of the route that a client would meet by sending the path itself. That covers

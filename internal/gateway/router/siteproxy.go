@@ -37,7 +37,9 @@ func (rt *Router) CheckSiteReading(r *http.Request, conditions Evaluator, readin
 
 	entry := s.lookup(method, path)
 	err := s.checkReading(&m, entry, method, path)
-	s.checkBypassesOfReading(&m, method, reading)
+	if err == nil {
+		err = s.checkHiddenGuards(&m, method, reading)
+	}
 	if entry == nil && needsRoute && m.Ambiguity == nil {
 		err = cmp.Or(err, ambiguousPath("an upstream may read %q as %q, which has no route", m.Path, path))
 	}
