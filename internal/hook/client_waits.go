@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // bufferedOutput is how many bytes of a response the server accepts without waiting for the client.
@@ -51,5 +52,5 @@ func (f *frame) endWrite() { js.WaitsOf(f.vm).End(f.writeWait) }
 // abortWrite makes a blocked write fail. No context can do that.
 func (f *frame) abortWrite(error) {
 	past := time.Unix(1, 0)
-	_ = http.NewResponseController(f.scope.w).SetWriteDeadline(past) // deadlines may be unsupported
+	_ = httpwriter.ServerController(f.scope.w).SetWriteDeadline(past) // deadlines may be unsupported
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // RecheckInterval is how often a stream's credential is checked for a revocation.
@@ -86,9 +87,8 @@ func (s *Stream) end(reason error) {
 	// The server cancels a request whose deadline has passed: for reading in HTTP/1, and for writing in HTTP/2. Where
 	// neither works, the stream ends with its next write.
 	past := time.Unix(1, 0)
-	controller := http.NewResponseController(s.response)
-	_ = controller.SetWriteDeadline(past)
-	_ = controller.SetReadDeadline(past)
+	_ = httpwriter.ServerController(s.response).SetWriteDeadline(past)
+	_ = http.NewResponseController(s.response).SetReadDeadline(past)
 }
 
 func (s *Stream) finish() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/web/wsfilter"
 )
 
@@ -104,7 +105,7 @@ func (s *stream) Close() (err error) {
 
 		isIdle := s.mu.TryLock()
 		if !isIdle {
-			err = errors.Join(err, http.NewResponseController(s.w).SetWriteDeadline(time.Now().Add(lastWriteTime)))
+			err = errors.Join(err, httpwriter.ServerController(s.w).SetWriteDeadline(time.Now().Add(lastWriteTime)))
 			s.mu.Lock()
 		}
 		defer s.mu.Unlock()

@@ -6,6 +6,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // graceAfterCancel is how long a handler may still read and write after its request was canceled.
@@ -54,14 +56,10 @@ func CancelOnShutdown(
 	}
 }
 
-// interrupt fails the blocked reads and writes of a request. It bypasses wrappers, whose deadlines are not safe for
-// concurrent use. A writer without deadlines leaves only the canceled context.
+// interrupt fails the blocked reads and writes of a request. A writer without deadlines leaves only the canceled
+// context.
 func interrupt(w http.ResponseWriter) {
-	if wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
-		interrupt(wrapper.Unwrap())
-		return
-	}
-	control := http.NewResponseController(w)
+	control := httpwriter.ServerController(w)
 	_ = control.SetReadDeadline(time.Now())
 	_ = control.SetWriteDeadline(time.Now())
 }

@@ -115,3 +115,13 @@ func (w *Recorder) Write(p []byte) (int, error) {
 
 // Flush implements [http.Flusher].
 func (w *Recorder) Flush() { w.WriteHeader(http.StatusOK) }
+
+// ServerController returns a controller for the server's own writer, below all wrappers of w. Other goroutines than the
+// handler's must set write deadlines through it, because Caddy's wrapper is not safe for concurrent use. That wrapper
+// renews the deadline for each write, so such a deadline affects only the one in progress.
+func ServerController(w http.ResponseWriter) *http.ResponseController {
+	if wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
+		return ServerController(wrapper.Unwrap())
+	}
+	return http.NewResponseController(w)
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // Request is a response writer that notes how long the bodies of its request have waited.
@@ -48,16 +49,10 @@ func WatchRequest(signal *memory.Signal, w http.ResponseWriter, r *http.Request)
 	return &Request{ResponseWriter: w, client: client}
 }
 
-// interrupt makes the pending reads and writes of a request fail. It bypasses the wrappers of w, which only the
-// request's own goroutines may use.
+// interrupt makes the pending reads and writes of a request fail.
 func interrupt(w http.ResponseWriter) {
-	if wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
-		interrupt(wrapper.Unwrap())
-		return
-	}
-
 	past := time.Unix(1, 0)
-	controller := http.NewResponseController(w)
+	controller := httpwriter.ServerController(w)
 	_ = controller.SetReadDeadline(past) // every server of Caddy supports both
 	_ = controller.SetWriteDeadline(past)
 }
