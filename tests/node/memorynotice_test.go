@@ -182,10 +182,15 @@ func TestShortageReachesJobsAndScriptsOfSites(t *testing.T) {
 	if got := g.Do(fixture.PostLargeJSON(g.Site + "/site")); got.Status != http.StatusServiceUnavailable {
 		t.Errorf("dgate_js responded to a large body with %s, want 503", got)
 	}
-	small := harness.Request{Method: http.MethodPost, URL: g.Site + "/site", Body: strings.NewReader("abc")}
-	if got := g.Do(small); got.Status != http.StatusOK || got.Body != "3" {
-		t.Errorf("dgate_js responded to a small body with %s, want 200 and its length", got)
-	}
+
+	// Above the limit, a single call can be stopped for what others have allocated while it ran.
+	g.Eventually(func() error {
+		small := harness.Request{Method: http.MethodPost, URL: g.Site + "/site", Body: strings.NewReader("abc")}
+		if got := g.Do(small); got.Status != http.StatusOK || got.Body != "3" {
+			return fmt.Errorf("dgate_js responded to a small body with %s, want 200 and its length", got)
+		}
+		return nil
+	})
 
 	lastRun := func(module string) (run event.Run) {
 		g.Eventually(func() error {
@@ -199,7 +204,10 @@ func TestShortageReachesJobsAndScriptsOfSites(t *testing.T) {
 		return run
 	}
 	g.WantText("the error of the job with a large body", lastRun("large").Error, "the node is short of memory")
-	if got := lastRun("small").Error; got != "" {
-		t.Errorf("the job without a body failed with %q, want success", got)
-	}
+	g.Eventually(func() error {
+		if got := lastRun("small").Error; got != "" {
+			return fmt.Errorf("the job without a body failed with %q, want success", got)
+		}
+		return nil
+	})
 }
