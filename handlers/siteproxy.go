@@ -53,16 +53,18 @@ func (c *proxyCheck) serve(w http.ResponseWriter, r *http.Request, proxy, _ cadd
 		place = first.placeInSite
 	}
 
+	var watches request.Watches
+
 	// A handler with fallthrough has checked its namespace, but does not know which application gets which path.
 	if verdictOf(r) == fellThrough && len(s.gateways) == 1 && len(namespaces) == 1 {
 		bypasses := c.bypasses[s].find(table, namespaces[0], r)
 		if bypasses == nil {
 			return proxy.ServeHTTP(w, r)
 		}
-		if passed, err := namespaces[0].verify(bypasses, w, r); !passed {
+		if passed, err := namespaces[0].verify(bypasses, w, r, &watches); !passed {
 			return err
 		}
-		return serveWithoutLogins(namespaces, place, w, r, proxy)
+		return serveWithoutLogins(namespaces, place, w, r, watches.Around(proxy))
 	}
 
 	// Guards need the client's credentials, and set identity headers. So each of these passes covers all namespaces.
@@ -74,12 +76,12 @@ func (c *proxyCheck) serve(w http.ResponseWriter, r *http.Request, proxy, _ cadd
 		ambiguity := c.findAmbiguity(s, table, n, r)
 		ambiguity = combineAmbiguities(ambiguity, c.bypasses[s].find(table, n, r))
 		if ambiguity != nil {
-			if passed, err := n.verify(ambiguity, w, r); !passed {
+			if passed, err := n.verify(ambiguity, w, r, &watches); !passed {
 				return err
 			}
 		}
 	}
-	return serveWithoutLogins(namespaces, place, w, r, proxy)
+	return serveWithoutLogins(namespaces, place, w, r, watches.Around(proxy))
 }
 
 // serveWithoutLogins withholds the logins of the namespaces from a request, and passes it to proxy.
@@ -224,15 +226,14 @@ func combineAmbiguities(a, b *router.Ambiguity) *router.Ambiguity {
 
 func cannotPass(a *router.Ambiguity) bool { return len(a.Routes) == 0 && len(a.Bypasses) == 0 }
 
-// verify reports whether a request passes the guards of an ambiguity. If not, the client has its response, or err is
-// for Caddy.
+// verify is [Gateway.verifyUnrouted] for the guards of an ambiguity.
 func (n siteNamespace) verify(
-	ambiguity *router.Ambiguity, w http.ResponseWriter, r *http.Request,
+	ambiguity *router.Ambiguity, w http.ResponseWriter, r *http.Request, watches *request.Watches,
 ) (passed bool, err error) {
 	route := routedRequest{state: request.StateOf(r), host: r.Host, began: time.Now()}
 	route.state.RestorePasswords(r) // a handler with fallthrough may have withheld them
 	route.Match = n.UnroutedMatch()
 	route.Match.Routing.Ambiguity = ambiguity
 	route.Err = httpmsg.Errorf(http.StatusNotFound, "the site's own proxy serves the request")
-	return n.handler.verifyUnrouted(&route, n.handler.newWriter(&route, w, r), r)
+	return n.handler.verifyUnrouted(&route, n.handler.newWriter(&route, w, r), r, watches)
 }

@@ -28,24 +28,43 @@ type keyWatch struct {
 	cancel context.CancelCauseFunc
 	body   io.Closer // see [streamwatch.BodyToInterrupt]
 	writer *revocationWriter
-	latest *request.LiveConsumer // for message hooks; nil unless the request may become a WebSocket
+	watchedKey
+}
 
+// watchedKey is the key with which a request was admitted.
+type watchedKey struct {
 	namespace, key, consumer string
+
+	latest *request.LiveConsumer // for message hooks; nil unless the request may become a WebSocket
 }
 
 // serveUntilRevoked passes a request to next, and cancels it if its key stops being accepted. consumer is the name of
-// the key's owner.
+// the key's owner. For a copy that only stands for a request, it defers that to the request itself.
 func (k *KeyAuth) serveUntilRevoked(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key, consumer string,
 ) error {
-	watch := k.keyWatches.Get().(*keyWatch)
-	watch.namespace = k.keyNamespace(r)
-	watch.key = key
-	watch.consumer = consumer
-	if r.Header["Upgrade"] != nil || httpmsg.IsWebSocketConnect(r) {
-		watch.latest = request.StateOf(r).TrackConsumer()
+	state := request.StateOf(r)
+	watched := watchedKey{namespace: k.keyNamespace(r), key: key, consumer: consumer}
+	if deferred := state.DeferredWatches(); deferred != nil {
+		deferred.Add(k.watchOf(watched))
+		return next.ServeHTTP(w, r)
 	}
 
+	if r.Header["Upgrade"] != nil || httpmsg.IsWebSocketConnect(r) {
+		watched.latest = state.TrackConsumer()
+	}
+	return k.serveWatched(w, r, next, watched)
+}
+
+func (k *KeyAuth) watchOf(watched watchedKey) request.Watch {
+	return func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+		return k.serveWatched(w, r, next, watched)
+	}
+}
+
+func (k *KeyAuth) serveWatched(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key watchedKey) error {
+	watch := k.keyWatches.Get().(*keyWatch)
+	watch.watchedKey = key
 	watch.ctx, watch.cancel = context.WithCancelCause(r.Context())
 	watch.body = streamwatch.BodyToInterrupt(r)
 	watch.writer = &revocationWriter{

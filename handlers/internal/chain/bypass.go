@@ -52,6 +52,7 @@ func (s *Set) verifyBypass(
 	})
 
 	detached, chain := s.copyForBypass(c, bypass, w, r)
+	request.StateOf(detached).DeferWatchesTo(&edits.watches)
 	if bypass.RequiresFinalModule() {
 		handler = s.wrapInFinalModule(handler, bypass, chain)
 	}

@@ -17,6 +17,7 @@ type guardEdits struct {
 	headers        []headerEdit
 	removedCookies []string // names
 	removedParams  []string // name=value, as in the query
+	watches        request.Watches
 
 	// ownCredentials are checked by steps of the request's own route, which also decide whether they are forwarded.
 	ownCredentials request.Credentials

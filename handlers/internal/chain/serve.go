@@ -30,7 +30,7 @@ type run struct {
 	clientAuthorization []string // the values of Authorization before the first step
 
 	route              admission.Route
-	ambiguousPreflight bool  // a CORS preflight that skips VerifyAmbiguousPath, and must not reach the upstream
+	ambiguousPreflight bool  // a CORS preflight that skips verifyOtherRoutes, and must not reach the upstream
 	serviceChanges     uint8 // how often a hook has replaced the request's service
 	serviceHasChosen   bool  // a step of the share or the service has chosen another service
 	cameFrom           *link // where the request has left the chain of its previous service, or nil
@@ -54,7 +54,8 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	// Until the steps begin, an error must not be taken for a request that the guards have accepted.
 	state.Script.Admission.MarkGuardsUnknown()
 	if chain == nil { // without steps of its own, only an ambiguous path brings a request here
-		return s.VerifyAmbiguousPath(match, w, r, last)
+		edits := new(guardEdits)
+		return s.serveAmbiguousPath(match, w, r, edits, edits.applyBefore(last))
 	}
 
 	compiledChain := s.acquire(chain)
@@ -74,14 +75,17 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	if match.Routing.Ambiguity == nil || run.ambiguousPreflight {
 		return run.noteOutcome(state, r, run.links[0].ServeHTTP(w, r))
 	}
-	if !slices.ContainsFunc(compiledChain.steps, mayNeedCredentials) {
-		return run.noteOutcome(state, r, s.VerifyAmbiguousPath(match, w, r, &run.links[0]))
-	}
 
-	// The credentials that the guards of other routes remove must stay until the route's own steps have seen them.
-	edits := &guardEdits{ownCredentials: compiledChain.credentialsAlwaysRead()}
-	run.last = edits.applyBefore(last)
-	return run.noteOutcome(state, r, s.verifyOtherRoutes(match, w, r, edits, &run.links[0]))
+	edits := new(guardEdits)
+	var first caddyhttp.Handler = &run.links[0]
+	if slices.ContainsFunc(compiledChain.steps, mayNeedCredentials) {
+		// The credentials that the guards of other routes remove must stay until the route's own steps have seen them.
+		edits.ownCredentials = compiledChain.credentialsAlwaysRead()
+		run.last = edits.applyBefore(last)
+	} else {
+		first = edits.applyBefore(first)
+	}
+	return run.noteOutcome(state, r, s.serveAmbiguousPath(match, w, r, edits, first))
 }
 
 // newRun returns a run with one link for the start of the chain, followed by one for each step.

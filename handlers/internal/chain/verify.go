@@ -24,36 +24,53 @@ func preferAmbiguityError(rejection, ambiguity error) error {
 	return rejection
 }
 
-// VerifyAmbiguousPath handles a request with an ambiguous path: an upstream might interpret it as the path of other
-// routes. The request must satisfy the steps of those routes that its own route lacks, and only then is it passed to
-// next. m.Route may be nil. The steps run on a copy of the request, so the original gains only their identity headers,
-// and their [guardEdits].
+// VerifyAmbiguousPath checks a request without a route whose path is ambiguous; see verifyOtherRoutes. If it has
+// passed, the caller must serve it under watches, to which the guards add theirs.
 func (s *Set) VerifyAmbiguousPath(
-	m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
-) error {
+	m gateway.Match, w http.ResponseWriter, r *http.Request, watches *request.Watches,
+) (passed bool, err error) {
 	edits := new(guardEdits)
-	return s.verifyOtherRoutes(m, w, r, edits, edits.applyBefore(next))
+	if passed, err := s.verifyOtherRoutes(m, w, r, edits); !passed {
+		return false, err
+	}
+
+	edits.apply(r)
+	*watches = append(*watches, edits.watches...)
+	return true, nil
 }
 
-// verifyOtherRoutes is [Set.VerifyAmbiguousPath], but leaves it to the caller to apply the edits that it records.
-func (s *Set) verifyOtherRoutes(
+// serveAmbiguousPath passes a request to next if it passes verifyOtherRoutes. The caller must apply the edits.
+func (s *Set) serveAmbiguousPath(
 	m gateway.Match, w http.ResponseWriter, r *http.Request, edits *guardEdits, next caddyhttp.Handler,
 ) error {
+	if passed, err := s.verifyOtherRoutes(m, w, r, edits); !passed {
+		return err
+	}
+	return edits.watches.Around(next).ServeHTTP(w, r)
+}
+
+// verifyOtherRoutes checks a request with an ambiguous path: an upstream might interpret it as the path of other
+// routes. The request must satisfy the steps of those routes that its own route lacks. m.Route may be nil. The steps
+// run on a copy of the request, so the original gains only their identity headers, and the rest is recorded in edits.
+// passed is false if a step rejects the request: it has then either returned err or written a response.
+func (s *Set) verifyOtherRoutes(
+	m gateway.Match, w http.ResponseWriter, r *http.Request, edits *guardEdits,
+) (passed bool, err error) {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 && len(ambiguity.Bypasses) == 0 {
-		return ambiguity.Err // no steps can make the path acceptable
+		return false, ambiguity.Err // no steps can make the path acceptable
 	}
 
 	request.StateOf(r).MarkUncacheable() // the result depends on the client, so no cache may store it
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
 		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity, edits); !passed {
-			return err
+			return false, err
 		}
 	}
 	for _, bypass := range ambiguity.Bypasses {
 		if passed, err := s.verifyBypass(bypass, m, w, r, identity, edits); !passed {
-			return err
+			return false, err
 		}
 	}
 
@@ -64,13 +81,12 @@ func (s *Set) verifyOtherRoutes(
 			delete(r.Header, name)
 		}
 	}
-	return next.ServeHTTP(w, r)
+	return true, nil
 }
 
-// verifyForRoute does the work of VerifyAmbiguousPath for one other route. It runs the steps of that route that the
+// verifyForRoute does the work of verifyOtherRoutes for one other route. It runs the steps of that route that the
 // matched route lacks, regardless of their conditions. It adds the identity headers that they set to identity, and
-// the keys that they remove to edits. passed is false if a step rejects the request: it has then either returned err or
-// written a response.
+// their watches and the keys that they remove to edits.
 func (s *Set) verifyForRoute(
 	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request,
 	identity http.Header, edits *guardEdits,
@@ -87,6 +103,7 @@ func (s *Set) verifyForRoute(
 	}
 
 	detached, chain := s.copyFor(otherChain, router.Match{Route: other.Route, Path: m.Routing.Path}, w, r)
+	request.StateOf(detached).DeferWatchesTo(&edits.watches)
 
 	// This handler is reached only if all steps admit the request.
 	onAdmitted := caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {

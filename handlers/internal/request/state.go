@@ -18,6 +18,7 @@
 //   - claimedaddress.go: whether X-Real-IP and Forwarded are true. siteheaders.go: what DGate's directives have set
 //   - credentials.go: keeping the client's credentials from LLM providers. withheld.go: its logins from other routes
 //   - canarytoken.go: the token with which a client asks for a canary. cookies.go: reading and removing cookies
+//   - watches.go: ending a request with a credential that another route's guard has checked
 //
 // Requests:
 //   - normalize.go: the canonical host, path escapes, Upgrade, and the headers that Connection names
@@ -110,6 +111,7 @@ type optionalState struct {
 	liveConsumer       *LiveConsumer
 	waitingLimits      []*WaitingLimit
 	hasHookDeadline    *atomic.Bool // see HookDeadlineFlag
+	deferredWatches    *Watches
 	sessionTokens      []string
 	canariesOfTokens   []string // IDs; see TakeCanaryToken
 	timeSaved          time.Duration

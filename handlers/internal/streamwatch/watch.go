@@ -34,8 +34,21 @@ type Watch struct {
 	stream     *Stream // nil as long as nothing suggests one
 }
 
-// Serve passes a request to next, and ends it with its credential if it is a stream.
-func (w *Watch) Serve(rw http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c Credential) (err error) {
+// Serve passes a request to next, and ends it with its credential if it is a stream. For a copy that only stands for
+// a request, it defers that to the request itself.
+func (w *Watch) Serve(rw http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c Credential) error {
+	deferred := request.StateOf(r).DeferredWatches()
+	if deferred == nil {
+		return w.serve(rw, r, next, c)
+	}
+
+	deferred.Add(func(rw http.ResponseWriter, original *http.Request, next caddyhttp.Handler) error {
+		return w.serve(rw, original, next, c)
+	})
+	return next.ServeHTTP(rw, r)
+}
+
+func (w *Watch) serve(rw http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c Credential) (err error) {
 	r = w.Begin(rw, r, c)
 	defer w.Finish(&err)
 	return next.ServeHTTP(w, r)
