@@ -485,6 +485,7 @@ func consoleLimitedWriter(t *testing.T, c *harness.Caddy, p page) {
 	} {
 		p.show(tt.hash)
 		p.see("h1", tt.name)
+		p.await(`!!document.querySelector("main .form")`) // the buttons come with it, after the heading
 
 		buttons := p.run(`[...document.querySelectorAll("main button")].filter((b) => b.checkVisibility())
 			.map((b) => b.textContent).join()`)
