@@ -56,12 +56,14 @@ func (k *KeyAuth) serveUntilRevoked(
 	return k.serveWatched(w, r, next, watched)
 }
 
+// watchOf returns serveWatched for a key, to be called with another request.
 func (k *KeyAuth) watchOf(watched watchedKey) request.Watch {
 	return func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 		return k.serveWatched(w, r, next, watched)
 	}
 }
 
+// serveWatched passes a request to next, and cancels it once the key is no longer accepted.
 func (k *KeyAuth) serveWatched(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key watchedKey) error {
 	watch := k.keyWatches.Get().(*keyWatch)
 	watch.watchedKey = key

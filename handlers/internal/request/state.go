@@ -111,7 +111,7 @@ type optionalState struct {
 	liveConsumer       *LiveConsumer
 	waitingLimits      []*WaitingLimit
 	hasHookDeadline    *atomic.Bool // see HookDeadlineFlag
-	deferredWatches    *Watches
+	deferredWatches    *Watches     // see DeferWatchesTo
 	sessionTokens      []string
 	canariesOfTokens   []string // IDs; see TakeCanaryToken
 	timeSaved          time.Duration
