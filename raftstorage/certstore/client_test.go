@@ -109,21 +109,24 @@ func TestClientLocks(t *testing.T) {
 		t.Error(err)
 	}
 
+	if err := c.Unlock(t.Context(), "x"); err != nil {
+		t.Error(err)
+	}
+	free(true)
+
+	if ok, err := c.TryLock(t.Context(), "x"); !ok || err != nil {
+		t.Fatalf("the client's TryLock of a free lock = %t, %v, want true", ok, err)
+	}
+
+	// The server notices only later that this caller has given up, and may take the lock for it until then. So the
+	// rest of the test waits for the lock, instead of trying it.
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := c.Lock(ctx, "x"); err == nil {
 		t.Error("locked twice")
 	}
-	if err := c.Unlock(t.Context(), "x"); err != nil {
-		t.Error(err)
-	}
-
-	free(true)
 
 	// A process that ends gives back what it has.
-	if ok, err := c.TryLock(t.Context(), "x"); !ok || err != nil {
-		t.Fatalf("the client's TryLock of a free lock = %t, %v, want true", ok, err)
-	}
 	if err := c.locks["x"][0].body.Close(); err != nil {
 		t.Error(err)
 	}
