@@ -91,7 +91,7 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 		)
 	}
 
-	store := func() error { return s.store(ctx, name, value) }
+	store := func() error { return s.storeAcrossRestores(ctx, name, value) }
 	switch {
 	case isStorageTest(name): // keep retrying, because certmagic abandons the order if its storage test fails
 		err = retryTransient(ctx, store)
@@ -106,8 +106,8 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 }
 
 // store makes one attempt to write a value. Like a file system, it refuses a name that is a directory, or whose parent
-// directories include a value.
-func (s *Storage) store(ctx context.Context, name string, value []byte) error {
+// directories include a value. The attempt fails if a backup has been restored after lastRestore.
+func (s *Storage) store(ctx context.Context, name string, value []byte, lastRestore state.Restored) error {
 	data, err := s.encode(ctx, name, value)
 	if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
@@ -126,7 +126,7 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 		return nil
 	}
 
-	ops := []state.Op{write}
+	ops := []state.Op{write, lastRestore.RequireLast()}
 	if certificate, found := s.pending.writeForKey(name, value); found {
 		ops = append(ops, certificate)
 	}
@@ -300,10 +300,12 @@ func deleteBatchIn(ctx context.Context, r *state.Reader, name string) ([]state.O
 func (s *Storage) view(read func(*state.Reader) error) error {
 	db := s.node.DB()
 	if db == nil {
-		return resource.Errorf(resource.NoLeader, "the store is not open yet")
+		return errNotOpen()
 	}
 	return db.View(read)
 }
+
+func errNotOpen() error { return resource.Errorf(resource.NoLeader, "the store is not open yet") }
 
 func (s *Storage) get(name string) (rec state.Record, found bool, err error) {
 	err = s.view(func(r *state.Reader) (err error) {

@@ -45,6 +45,10 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 	return restored, found, err
 }
 
+// RequireLast returns an operation that fails its command if a backup has been restored after r. With the zero
+// Restored, it requires that none was ever restored.
+func (r Restored) RequireLast() Op { return Require(restoredKey(), IfVersion(r.Version)) }
+
 // recordRestore records the restore, for [DB.LastRestore].
 func (r *replacement) recordRestore(tx *bolt.Tx, backup meta) error {
 	header := backup.header()
