@@ -93,9 +93,7 @@ func TestRestoreDropsUnreadable(t *testing.T) {
 	restore := "dgate-cli restore --drop-unreadable --yes " + backup
 	old.WantText("the restore with the key", mustRunLine(t, old.Caddy, restore), "nothing in the backup is unreadable")
 
-	// A certificate that is being issued during the restore would be stored after it, under the replaced CA.
 	g := fixture.Start(t, caddyfile)
-	awaitCertificate(t, g.Caddy, "internal.test", rootCertificate(t, g.Caddy))
 	g.ExpectCLIError("cannot decrypt secret default/users", "restore", backup, "--yes")
 	g.ExpectCLIError("not found", "secret", "get", "users")
 	g.WantText("the restore without it", mustRunLine(t, g.Caddy, restore), "dropped secret default/users")

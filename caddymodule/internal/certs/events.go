@@ -54,6 +54,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 		names, _ := event.Data["sans"].([]string)
 		for _, name := range names {
 			c.onCached(name)
+			c.renewIfFromReplacedCA(name)
 		}
 	}
 	return nil

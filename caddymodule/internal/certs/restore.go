@@ -2,7 +2,6 @@ package certs
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -26,10 +25,14 @@ import (
 // authorityLock is held by the node that is loading restored CAs.
 const authorityLock = "dgate/restored-ca"
 
-// restoreState remembers the ID of the last restore whose CAs and certificates Caddy has loaded.
+// restoreState remembers what restores have changed for Caddy.
 type restoreState struct {
 	mu       sync.Mutex
-	loadedID string
+	loadedID string // of the last restore whose CAs and certificates Caddy has loaded
+
+	// replacedRoots maps the ID of a CA to the *x509.Certificate that was its root until a restore replaced it.
+	// Handshakes read it, and must not wait for mu.
+	replacedRoots sync.Map
 }
 
 // followRestores calls loadRestored whenever the state is replaced, until ctx is done.
@@ -178,36 +181,18 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	}
 	defer func() { err = errors.Join(err, storage.Unlock(context.WithoutCancel(ctx), authorityLock)) }()
 
+	replacedRoot := ca.RootCertificate()
 	if err := ca.Provision(c.ctx, ca.ID, caddy.Log().Named("pki")); err != nil {
 		return err
 	}
+	// Renewals would never end if new certificates still led to the same root.
+	if ca.Intermediate == nil && !replacedRoot.Equal(ca.RootCertificate()) {
+		c.keeper.restores.replacedRoots.Store(ca.ID, replacedRoot)
+	}
+
 	c.keeper.node.Logger().Warn(
 		"the restore has replaced a CA; if a trust pool or acme_server uses it, run caddy reload --force",
 		zap.String("ca", ca.ID),
 	)
 	return c.apps.Load().pki.Start()
-}
-
-// evictFromOtherRoots evicts the cached certificates that were issued in the name of ca, but under another root.
-func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
-	automation := c.tls().Automation
-	if automation == nil || len(automation.Policies) == 0 {
-		return
-	}
-
-	cache := private.Cache(private.Config(automation.Policies[0])) // all policies share one cache
-	for _, cert := range private.Cached(cache) {
-		chain := cert.Certificate.Certificate
-		topOfChain, err := x509.ParseCertificate(chain[len(chain)-1])
-		// Keep a certificate whose chain leads to the current root.
-		if err == nil && topOfChain.CheckSignatureFrom(ca.RootCertificate()) == nil {
-			continue
-		}
-
-		for _, name := range cert.Names {
-			if c.automationPolicy(name) != nil { // otherwise loadRestored could not replace it
-				cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: name, IssuerKey: ca.ID}})
-			}
-		}
-	}
 }

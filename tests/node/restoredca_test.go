@@ -1,0 +1,67 @@
+package node
+
+import (
+	"archive/tar"
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
+)
+
+// A certificate that Caddy is issuing during a restore ends up in the restored storage, although the replaced CA has
+// signed it. Here the backup contains such certificates, which has the same result without depending on timing.
+func TestRestoreRenewsCertificatesOfReplacedCA(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	caddyfile := probedCaddyfile(
+		"storage dgate\nskip_install_trust\nauto_https disable_redirects\nhttps_port {$HTTPS_PORT}",
+		"encryption_key "+strings.Repeat("a1", 32),
+	) + "internal.test {\ntls internal\n}\ndemand.test {\ntls internal {\non_demand\n}\n}\n"
+	names := []string{"internal.test", "demand.test"}
+
+	source, target := harness.Start(t, caddyfile), harness.Start(t, caddyfile)
+	restoredRoot, replacedRoot := rootCertificate(t, source), rootCertificate(t, target)
+	for _, name := range names {
+		awaitCertificate(t, source, name, restoredRoot)
+		awaitCertificate(t, target, name, replacedRoot)
+	}
+
+	copyCertificates(t, target, source)
+	backup := filepath.Join(t.TempDir(), "backup")
+	mustRunLine(t, source, "dgate-cli backup -o "+backup)
+	mustRunLine(t, target, "dgate-cli restore --yes "+backup)
+	for _, name := range names {
+		awaitCertificate(t, target, name, restoredRoot)
+	}
+
+	// The storage must have the new ones too.
+	mustSucceed(t, target.Restart())
+	for _, name := range names {
+		awaitCertificate(t, target, name, restoredRoot)
+	}
+}
+
+// copyCertificates copies the certificates of sites from one Caddy's storage to another's, without the CAs.
+func copyCertificates(t *testing.T, from, to *harness.Caddy) {
+	t.Helper()
+	mustRunLine(t, from, "caddy storage export -c Caddyfile -o storage.tar")
+
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for name, content := range untar(t, filepath.Join(from.Dir, "storage.tar")) {
+		if !strings.HasPrefix(name, "certificates/") {
+			continue
+		}
+		mustSucceed(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(content))}))
+		_, err := w.Write([]byte(content))
+		mustSucceed(t, err)
+	}
+	mustSucceed(t, w.Close())
+
+	mustSucceed(t, os.WriteFile(filepath.Join(to.Dir, "certificates.tar"), archive.Bytes(), 0o600))
+	mustRunLine(t, to, "caddy storage import -c Caddyfile -i certificates.tar")
+}
