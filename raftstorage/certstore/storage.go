@@ -139,7 +139,10 @@ func (s *Storage) store(ctx context.Context, name string, value []byte, lastRest
 
 	_, err = s.node.Propose(ctx, ops...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
-		return pathError("store", name, errNotDirectory)
+		// Catch up, so that the caller can see whether a restore is the cause.
+		if err = s.node.Barrier(ctx); err == nil {
+			return pathError("store", name, errNotDirectory)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
