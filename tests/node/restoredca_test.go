@@ -12,15 +12,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
+// internalCACaddyfile serves internal.test with a CA in the store. Its nodes can read each other's backups.
+func internalCACaddyfile() string {
+	return probedCaddyfile(
+		"storage dgate\nskip_install_trust\nauto_https disable_redirects\nhttps_port {$HTTPS_PORT}",
+		"encryption_key "+strings.Repeat("a1", 32),
+	) + "internal.test {\ntls internal\n}\n"
+}
+
 // A certificate that Caddy is issuing during a restore ends up in the restored storage, although the replaced CA has
 // signed it. Here the backup contains such certificates, which has the same result without depending on timing.
 func TestRestoreRenewsCertificatesOfReplacedCA(t *testing.T) {
 	mark.Thorough(t)
 	t.Parallel()
-	caddyfile := probedCaddyfile(
-		"storage dgate\nskip_install_trust\nauto_https disable_redirects\nhttps_port {$HTTPS_PORT}",
-		"encryption_key "+strings.Repeat("a1", 32),
-	) + "internal.test {\ntls internal\n}\ndemand.test {\ntls internal {\non_demand\n}\n}\n"
+	caddyfile := internalCACaddyfile() + "demand.test {\ntls internal {\non_demand\n}\n}\n"
 	names := []string{"internal.test", "demand.test"}
 
 	source, target := harness.Start(t, caddyfile), harness.Start(t, caddyfile)
@@ -42,6 +47,36 @@ func TestRestoreRenewsCertificatesOfReplacedCA(t *testing.T) {
 	mustSucceed(t, target.Restart())
 	for _, name := range names {
 		awaitCertificate(t, target, name, restoredRoot)
+	}
+}
+
+// If the replaced CA comes back without a restore, its new certificates are not renewed again and again.
+func TestReplacedCAComesBack(t *testing.T) {
+	mark.Thorough(t)
+	mark.Racing(t)
+	t.Parallel()
+	source, target := harness.Start(t, internalCACaddyfile()), harness.Start(t, internalCACaddyfile())
+	restoredRoot, replacedRoot := rootCertificate(t, source), rootCertificate(t, target)
+	awaitCertificate(t, source, "internal.test", restoredRoot)
+	awaitCertificate(t, target, "internal.test", replacedRoot)
+	mustRunLine(t, target, "caddy storage export -c Caddyfile -o storage.tar")
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	mustRunLine(t, source, "dgate-cli backup -o "+backup)
+	mustRunLine(t, target, "dgate-cli restore --yes "+backup)
+	awaitCertificate(t, target, "internal.test", restoredRoot)
+
+	mustRunLine(t, target, "caddy storage import -c Caddyfile -i storage.tar")
+	mustSucceed(t, target.Write(internalCACaddyfile()+"new.test {\ntls internal\n}\n"))
+	mustSucceed(t, target.Reload())
+
+	serials := map[string]bool{}
+	for range 100 {
+		leaf := awaitCertificate(t, target, "new.test", replacedRoot)
+		serials[leaf.SerialNumber.String()] = true
+	}
+	if len(serials) > 2 {
+		t.Errorf("new.test had %d certificates, want at most one renewal", len(serials))
 	}
 }
 

@@ -3,6 +3,7 @@ package certs
 import (
 	"crypto/x509"
 	"slices"
+	"sync"
 
 	"github.com/caddyserver/caddy/v2/modules/caddypki"
 	"github.com/caddyserver/certmagic"
@@ -12,6 +13,13 @@ import (
 )
 
 // When a restore has replaced one of Caddy's own CAs, this file takes the certificates of the former CA out of service.
+
+// replacedCA is a CA as it was before a restore.
+type replacedCA struct {
+	root *x509.Certificate
+	// renewed is a set of names. Each is renewed only once, because the user may bring the same root back.
+	renewed sync.Map
+}
 
 // evictFromOtherRoots evicts the cached certificates that were issued in the name of ca, but under another root.
 func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
@@ -37,10 +45,14 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 // renewIfFromReplacedCA starts to renew the certificate that Caddy has just cached for name, if a replaced CA has
 // signed it. The restored storage has such a certificate if it was being issued during the restore.
 func (c *Config) renewIfFromReplacedCA(name string) {
-	for _, root := range c.keeper.restores.replacedRoots.Range {
+	for _, value := range c.keeper.restores.replacedCAs.Range {
+		ca := value.(*replacedCA)
 		for _, cert := range c.cachedFor(name) {
 			isManagedForName := private.IsManaged(cert) && slices.Contains(cert.Names, name)
-			if isManagedForName && chainsTo(cert, root.(*x509.Certificate)) {
+			if !isManagedForName || !chainsTo(cert, ca.root) {
+				continue
+			}
+			if _, done := ca.renewed.LoadOrStore(name, true); !done {
 				go c.renewNow(name, cert)
 			}
 		}
@@ -60,11 +72,11 @@ func (c *Config) renewNow(name string, old certmagic.Certificate) {
 		return // CertMagic has logged the failures, and retried
 	}
 
-	// Evict first: caching calls renewIfFromReplacedCA, which must not find old again.
-	private.Cache(config).Remove([]string{old.Hash()})
 	if _, err := config.CacheManagedCertificate(c.ctx, name); err != nil {
 		c.keeper.node.Logger().Error("failed to load a renewed certificate", zap.String("name", name), zap.Error(err))
+		return
 	}
+	private.Cache(config).Remove([]string{old.Hash()})
 }
 
 // chainsTo reports whether root has signed the last certificate in the chain of cert.

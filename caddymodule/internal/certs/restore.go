@@ -30,9 +30,8 @@ type restoreState struct {
 	mu       sync.Mutex
 	loadedID string // of the last restore whose CAs and certificates Caddy has loaded
 
-	// replacedRoots maps the ID of a CA to the *x509.Certificate that was its root until a restore replaced it.
-	// Handshakes read it, and must not wait for mu.
-	replacedRoots sync.Map
+	// replacedCAs maps the ID of a CA to a *replacedCA. Handshakes read it, and must not wait for mu.
+	replacedCAs sync.Map
 }
 
 // followRestores calls loadRestored whenever the state is replaced, until ctx is done.
@@ -181,13 +180,12 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	}
 	defer func() { err = errors.Join(err, storage.Unlock(context.WithoutCancel(ctx), authorityLock)) }()
 
-	replacedRoot := ca.RootCertificate()
+	formerRoot := ca.RootCertificate()
 	if err := ca.Provision(c.ctx, ca.ID, caddy.Log().Named("pki")); err != nil {
 		return err
 	}
-	// Renewals would never end if new certificates still led to the same root.
-	if ca.Intermediate == nil && !replacedRoot.Equal(ca.RootCertificate()) {
-		c.keeper.restores.replacedRoots.Store(ca.ID, replacedRoot)
+	if !formerRoot.Equal(ca.RootCertificate()) {
+		c.keeper.restores.replacedCAs.Store(ca.ID, &replacedCA{root: formerRoot})
 	}
 
 	c.keeper.node.Logger().Warn(
