@@ -398,6 +398,7 @@ func (a *App) Cleanup() error {
 
 // PrepareServer implements [handlers.App].
 func (a *App) PrepareServer(ctx caddy.Context) {
+	a.config.Certs.DefaultToP256(ctx)
 	a.config.Certs.PrepareServer(ctx)
 	a.limitSlowClients(ctx)
 

@@ -150,6 +150,7 @@ func TestLostNodes(t *testing.T) {
 	defer cancel()
 	for name, step := range map[string]func() error{
 		"the lock of an order":   func() error { return storages[1].Lock(waiting, "issue_cert_d") },
+		"the lock of its folder": func() error { return storages[1].Lock(waiting, "folder_d") },
 		"a certificate to store": func() error { return storages[1].Store(waiting, "certificates/le/d/d.crt", nil) },
 		"what no longer may work": func() error {
 			return storages[1].RenewLockLease(waiting, "issue_cert_none", time.Minute)

@@ -32,9 +32,14 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 		return err
 	}
 	var err error
-	if strings.HasPrefix(name, "issue_cert_") {
+	switch {
+	case strings.HasPrefix(name, "issue_cert_"):
 		err = retryTransient(ctx, acquire)
-	} else {
+	case strings.HasPrefix(name, "folder_"): // certmagic takes it to save the certificate, so wait as long as Store
+		retryCtx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		err = retryTransient(retryCtx, acquire)
+	default:
 		err = acquire()
 	}
 	if err != nil {

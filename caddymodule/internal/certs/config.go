@@ -24,6 +24,8 @@ type Config struct {
 	servers []*caddyhttp.Server // already handled by PrepareServer
 	apps    atomic.Pointer[startedApps]
 
+	hasDefaultKeyType bool // DefaultToP256 has done its work
+
 	// See SeparatePorts. Only provisioning changes these.
 	byPortServers   []*caddyhttp.Server
 	pendingPolicies map[*caddytls.ConnectionPolicy]*caddyhttp.Server // not intercepted yet
