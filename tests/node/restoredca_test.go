@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,7 +36,7 @@ func TestRestoreRenewsCertificatesOfReplacedCA(t *testing.T) {
 		awaitCertificate(t, target, name, replacedRoot)
 	}
 
-	copyCertificates(t, target, source)
+	copySiteFiles(t, target, source, ".crt", ".key")
 	backup := filepath.Join(t.TempDir(), "backup")
 	mustRunLine(t, source, "dgate-cli backup -o "+backup)
 	mustRunLine(t, target, "dgate-cli restore --yes "+backup)
@@ -48,6 +49,23 @@ func TestRestoreRenewsCertificatesOfReplacedCA(t *testing.T) {
 	for _, name := range names {
 		awaitCertificate(t, target, name, restoredRoot)
 	}
+}
+
+// Caddy writes a key and then its certificate. A restore between the two leaves that certificate beside the backup's
+// key. Here the backup contains such a pair.
+func TestRestoreReplacesCertificateWithWrongKey(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	source, target := harness.Start(t, internalCACaddyfile()), harness.Start(t, internalCACaddyfile())
+	restoredRoot := rootCertificate(t, source)
+	awaitCertificate(t, source, "internal.test", restoredRoot)
+	awaitCertificate(t, target, "internal.test", rootCertificate(t, target))
+
+	copySiteFiles(t, target, source, ".crt")
+	backup := filepath.Join(t.TempDir(), "backup")
+	mustRunLine(t, source, "dgate-cli backup -o "+backup)
+	mustRunLine(t, target, "dgate-cli restore --yes "+backup)
+	awaitCertificate(t, target, "internal.test", restoredRoot)
 }
 
 // If the replaced CA comes back without a restore, its new certificates are not renewed again and again.
@@ -80,15 +98,15 @@ func TestReplacedCAComesBack(t *testing.T) {
 	}
 }
 
-// copyCertificates copies the certificates of sites from one Caddy's storage to another's, without the CAs.
-func copyCertificates(t *testing.T, from, to *harness.Caddy) {
+// copySiteFiles copies the files of sites that have one of the extensions from one Caddy's storage to another's.
+func copySiteFiles(t *testing.T, from, to *harness.Caddy, extensions ...string) {
 	t.Helper()
 	mustRunLine(t, from, "caddy storage export -c Caddyfile -o storage.tar")
 
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for name, content := range untar(t, filepath.Join(from.Dir, "storage.tar")) {
-		if !strings.HasPrefix(name, "certificates/") {
+		if !strings.HasPrefix(name, "certificates/") || !slices.Contains(extensions, filepath.Ext(name)) {
 			continue
 		}
 		mustSucceed(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(content))}))
