@@ -139,6 +139,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 	case Cancelled:
 		e.Message = "canceled by the caller"
 		e.Err = context.Canceled
+		e.awaited = vm.waits.describe() // the script may have been about to wait
 	default:
 		e.Kind = Cancelled
 		e.Message = "interrupted"

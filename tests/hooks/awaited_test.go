@@ -124,16 +124,24 @@ func TestOwnTimeoutOfFetchNamesTheService(t *testing.T) {
 
 func TestClientThatLeavesNamesWhatTheHookAwaited(t *testing.T) {
 	t.Parallel()
-	url, arrived := startHangingServer(t)
-	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m"))
-	g.Service("shop", nil, url)
-	g.Route("worker", "shop", `export default { fetch: (request) => fetch(request) };`, nil)
+	modules := map[string]string{
+		"waiting": `export default { fetch: (request) => fetch(request) };`,
+		// On a busy node, the client can leave before the first script has begun to wait.
+		"running": `export default { fetch(request) { fetch(request); for (;;); } };`,
+	}
+	g := fixture.Start(t, fixture.WithLimits("cpu 1m,timeout 5m"))
 
-	ctx, leave := context.WithCancel(t.Context())
-	go func() { _, _ = harness.Do(ctx, harness.Request{URL: g.Site + "/worker"}) }()
-	receive(t, arrived, "a request to the upstream")
-	leave()
-	g.WantText("the reason", g.AwaitFailures("route=worker", 1)[0].Reason, "waiting for service shop")
+	for name, source := range modules {
+		url, arrived := startHangingServer(t)
+		g.Service(name, nil, url)
+		g.Route(name, name, source, nil)
+
+		ctx, leave := context.WithCancel(t.Context())
+		go func() { _, _ = harness.Do(ctx, harness.Request{URL: g.Site + "/" + name}) }()
+		receive(t, arrived, "a request to the upstream")
+		leave()
+		g.WantText("the reason", g.AwaitFailures("route="+name, 1)[0].Reason, "waiting for service "+name)
+	}
 }
 
 func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
