@@ -16,7 +16,7 @@ const Path = "github.com/dgate-io/caddy-dgate"
 
 // Release is the number of the newest release in CHANGELOG.md. It is in the source because a build may have neither
 // tags nor a repository.
-const Release = "0.11.0"
+const Release = "0.12.0"
 
 // unknown is the version of a build that has none, such as one from a folder without a repository.
 const unknown = "dev"
