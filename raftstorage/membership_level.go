@@ -29,25 +29,6 @@ func (ms *membership) usedFeatureLevel() int {
 	return max(stored, state.BaseLevel)
 }
 
-// AllSupport reports whether all members are known to support a feature level. In a cluster, every node learns that
-// from the same log entry. It reads only local state.
-func (n *Node) AllSupport(level int) (bool, error) {
-	s, err := n.currentStore()
-	if err != nil {
-		return false, err
-	}
-
-	stored, err := s.db.ClusterLevel()
-	if err != nil || stored >= level {
-		return err == nil, err
-	}
-
-	// After an upgrade, a single node serves requests before it has raised the level.
-	servers := s.membership.servers()
-	isAlone := len(servers) == 1 && servers[0].ID == s.id()
-	return isAlone && s.membership.supportedLevel >= level, nil
-}
-
 // requireFeatureLevel returns an error if commands of this level cannot be proposed yet; see [state.Command.Level].
 func (ms *membership) requireFeatureLevel(level int) error {
 	if level <= state.BaseLevel {

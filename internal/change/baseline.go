@@ -55,11 +55,6 @@ func (a *attempt) baselineAfter(origin state.Origin, doc *resource.Document) (re
 
 // baselineFromFiles returns the baseline of a document that files store. current is the stored one.
 func (a *attempt) baselineFromFiles(doc *resource.Document, current resource.Baseline) (resource.Baseline, error) {
-	level, err := a.db.ClusterLevel()
-	if err != nil || level < state.BaselineLevel {
-		return resource.Baseline{}, err
-	}
-
 	// Applying an export must not rewrite all documents.
 	if current.Entry == "" && doc.Project == "" {
 		if _, same, err := a.compareWithStored(doc); same || err != nil {

@@ -25,15 +25,22 @@ func ticketFiles(start int) []resource.Object {
 	}
 }
 
-func newTickets(t *testing.T, level int) tickets {
+func newTickets(t *testing.T) tickets {
 	t.Helper()
-	s := tickets{newFleet(t)}
-	s.setLevel(level)
-	return s
+	return tickets{newFleet(t)}
 }
 
-func (s tickets) setLevel(level int) {
-	s.propose(state.Command{Ops: []state.Op{{Key: state.ClusterLevelKey(), Data: fmt.Append(nil, level)}}})
+// deployWithoutBaseline stores the files as old releases did.
+func (s tickets) deployWithoutBaseline(start int) {
+	s.Helper()
+	var ops []state.Op
+	for _, obj := range ticketFiles(start) {
+		s.must(nil, obj.Validate())
+		op, err := state.Put(obj, state.Condition{})
+		s.must(nil, err)
+		ops = append(ops, op)
+	}
+	s.propose(state.Command{Ops: ops, Origin: &state.Origin{Source: "file"}})
 }
 
 func (s tickets) from(source string, ignore ...string) context.Context {
@@ -82,7 +89,7 @@ func TestFilesKeepWrittenDocuments(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newTickets(t, state.FeatureLevel)
+			s := newTickets(t)
 			s.must(s.deploy(100))
 			write(s)
 			s.forgetHistory()
@@ -107,70 +114,80 @@ func TestFilesKeepWrittenDocuments(t *testing.T) {
 }
 
 func TestFilesChangeUnwrittenDocuments(t *testing.T) {
-	for _, level := range []int{state.BaseLevel, state.FeatureLevel} {
-		s := newTickets(t, level)
-		s.must(s.deploy(100))
+	for _, hasBaseline := range []bool{false, true} {
+		s := newTickets(t)
+		if hasBaseline {
+			s.must(s.deploy(100))
+		} else {
+			s.deployWithoutBaseline(100)
+		}
+
 		s.must(s.Apply(s.from("command"), putAll(counterAt(7))...))
 		s.must(s.deploy(200))
 		s.want("after an edit of the files", 200)
 
-		s.setLevel(state.FeatureLevel)
-		s.must(s.deploy(200)) // only records the baseline, if that is missing
 		s.forgetHistory()
 		s.must(s.deploy(300))
 		s.want("after a much later edit", 300)
 	}
 }
 
-func TestFilesKeepCounterOfPreviousRelease(t *testing.T) {
-	s := newTickets(t, state.BaseLevel)
+func TestFilesRecordMissingBaseline(t *testing.T) {
+	s := newTickets(t)
+	s.deployWithoutBaseline(100)
 	s.must(s.deploy(100))
+
+	s.forgetHistory()
+	s.must(s.deploy(300))
+	s.want("after a much later edit", 300)
+}
+
+func TestFilesKeepCounterWithoutBaseline(t *testing.T) {
+	s := newTickets(t)
+	s.deployWithoutBaseline(100)
 	s.increment()
 	s.must(s.deploy(100))
-	s.want("during the upgrade", 101)
+	s.want("after deploying the same entry", 101)
 
-	s.setLevel(state.FeatureLevel)
 	s.must(s.deploy(100, "overwritten-edit"))
-	s.want("after the upgrade", 101)
+	s.want("after accepting the warning for all documents", 101)
 
 	s.must(s.deploy(100, "overwritten-edit:document/default/c/ticket"))
 	s.want("after naming the document", 100)
 }
 
 func TestLoadKeepsWrittenDocuments(t *testing.T) {
-	for _, level := range []int{state.BaseLevel, state.FeatureLevel} {
-		s := newTickets(t, level)
-		load := func(objs []resource.Object, mode change.LoadMode) change.Loaded {
-			t.Helper()
-			loaded, err := s.LoadFiles(state.WithOrigin(t.Context(), state.Origin{Source: "file"}), "A",
-				filesOf("shop", objs), mode)
-			s.must(nil, err)
-			return loaded
-		}
-		load(ticketFiles(50), change.LoadEdits)
-		load(ticketFiles(100), change.LoadAndRestore)
-		s.increment()
+	s := newTickets(t)
+	load := func(objs []resource.Object, mode change.LoadMode) change.Loaded {
+		t.Helper()
+		loaded, err := s.LoadFiles(state.WithOrigin(t.Context(), state.Origin{Source: "file"}), "A",
+			filesOf("shop", objs), mode)
+		s.must(nil, err)
+		return loaded
+	}
+	load(ticketFiles(50), change.LoadEdits)
+	load(ticketFiles(100), change.LoadAndRestore)
+	s.increment()
 
-		for _, mode := range []change.LoadMode{change.LoadEdits, change.LoadAndRestore} {
-			if loaded := load(ticketFiles(100), mode); len(loaded.Skipped) != 0 {
-				t.Errorf("level %d: the load advises applying %v, want nothing", level, loaded.Skipped)
-			}
-			s.want("after loading the same entry", 101)
+	for _, mode := range []change.LoadMode{change.LoadEdits, change.LoadAndRestore} {
+		if loaded := load(ticketFiles(100), mode); len(loaded.Skipped) != 0 {
+			t.Errorf("the load advises applying %v, want nothing", loaded.Skipped)
 		}
+		s.want("after loading the same entry", 101)
+	}
 
-		for i, objs := range [][]resource.Object{ticketFiles(500), ticketFiles(0)[:1]} {
-			what := []string{"edited", "removed"}[i]
-			warnings := load(objs, change.LoadEdits).Warnings
-			if len(warnings) != 1 || warnings[0].Rule != lint.FileEditSkipped {
-				t.Errorf("level %d: the %s entry gives the warnings %v, want file-edit-skipped", level, what, warnings)
-			}
-			s.want("after loading the "+what+" entry", 101)
+	for i, objs := range [][]resource.Object{ticketFiles(500), ticketFiles(0)[:1]} {
+		what := []string{"edited", "removed"}[i]
+		warnings := load(objs, change.LoadEdits).Warnings
+		if len(warnings) != 1 || warnings[0].Rule != lint.FileEditSkipped {
+			t.Errorf("the %s entry gives the warnings %v, want file-edit-skipped", what, warnings)
 		}
+		s.want("after loading the "+what+" entry", 101)
 	}
 }
 
 func TestCounterOutdatesNoCanary(t *testing.T) {
-	s := newTickets(t, state.FeatureLevel)
+	s := newTickets(t)
 	s.must(s.deploy(100))
 
 	// The counter is first written during the first canary.
@@ -187,7 +204,7 @@ func TestCounterOutdatesNoCanary(t *testing.T) {
 }
 
 func TestLoadKeepsIssuedKeysAndMovedResources(t *testing.T) {
-	s := newTickets(t, state.FeatureLevel)
+	s := newTickets(t)
 	ada := &resource.Consumer{Name: "ada", Namespace: "default"}
 	key := func(value string) resource.Object {
 		return &resource.APIKey{Name: "k", Namespace: "default", Consumer: "ada", Value: "long-enough-value-" + value}

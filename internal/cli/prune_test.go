@@ -1,14 +1,12 @@
 package cli_test
 
 import (
-	"fmt"
 	"os"
 	"testing"
 	"testing/fstest"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 const partnerKey = `
@@ -77,9 +75,6 @@ func TestPruneFailsForWhatIsOlderThanHistory(t *testing.T) {
 
 func TestPruneDeletesDocumentThatIsOlderThanHistory(t *testing.T) {
 	sh := newShell(t, nil)
-	level := state.Op{Key: state.ClusterLevelKey(), Data: fmt.Append(nil, state.BaselineLevel)}
-	sh.store.(*changetest.Store).Apply(state.Command{Ops: []state.Op{level}})
-
 	const files = "collections: [{name: admins}]\ndocuments:\n- {collection: admins, id: ada, data: true}\n"
 	sh.applyText(t, files+"- {collection: admins, id: bob, data: true}", "", 0)
 	sh.forgetHistory(t)

@@ -297,7 +297,7 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 	return fields
 }
 
-// applyTagOption applies one option of the struct tag dgate, such as required or level=22.
+// applyTagOption applies one option of the struct tag dgate, such as required or level=23.
 func (f *Field) applyTagOption(option string) error {
 	key, value, _ := strings.Cut(option, "=")
 	switch key {

@@ -8,9 +8,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// neverOnCaddyStepLevel is the feature level from which a caddy step can have guard: never.
-const neverOnCaddyStepLevel = 22
-
 // LevelOf returns the feature level that every node needs before an encoded resource of this kind can be stored, or 0
 // if it needs none. A node of the previous release would ignore what it does not know. The result is the highest level
 // among the kind, the fields that are set, and the steps in `use`.
@@ -49,9 +46,6 @@ func levelOfSteps(obj Object) (level int) {
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
 			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)
-			if step.NeverGuards && step.Module == "" {
-				level = max(level, neverOnCaddyStepLevel)
-			}
 		}
 	}
 	return level

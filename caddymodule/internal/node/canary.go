@@ -181,7 +181,7 @@ func (c *canaryController) recordEnd(rec *candidate.Record, cand *gateway.Candid
 	outcome := candidate.Aborted
 	if cand == nil {
 		end, err := change.FindCanaryEnd(c.node.Store.DB(), rec.ID)
-		if end == nil || err != nil { // the history does not record canaries during a rolling upgrade
+		if end == nil || err != nil { // the outcome is unknown
 			return
 		}
 		outcome = end.Canary.Action

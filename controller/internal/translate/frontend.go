@@ -72,7 +72,7 @@ func (g *gateway) prepareClientValidation(l *listener) *problem {
 	}
 	g.clientValidation[l.port] = fields{"clientCA": string(bundle), "clientAuth": mode}
 
-	// DGate rejects the fields until all nodes are upgraded. The Gateway's other ports must keep working.
+	// If DGate rejects the fields, the Gateway's other ports must keep working.
 	rejected := g.earlierRejection(g.portDomain(l.port))
 	if rejected != nil {
 		delete(g.clientValidation, l.port)

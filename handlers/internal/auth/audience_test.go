@@ -68,22 +68,16 @@ func TestMissingAudience(t *testing.T) {
 
 func TestAnyAudience(t *testing.T) {
 	id := openid.New(t)
-	for options, want := range map[string]struct{ status, level int }{
-		`"audience": "any"`: {200, 22},
-		`"audience": ["any"], "resource": "https://wiki.test"`: {200, 22},
-		`"audience": ["any", "wiki"]`:                          {401, 0},
-		`"audience": "shop", "key_query": "token"`:             {200, 22},
-		`"audience": "shop"`:                                   {200, 0},
+	for options, want := range map[string]int{
+		`"audience": "any"`: 200,
+		`"audience": ["any"], "resource": "https://wiki.test"`: 200,
+		`"audience": ["any", "wiki"]`:                          401,
+		`"audience": "shop", "key_query": "token"`:             200,
+		`"audience": "shop"`:                                   200,
 	} {
 		t.Run(options, func(t *testing.T) {
 			step := newJWT(t, testEnv(), `{"issuer": %q, %s}`, id.URL, options)
-			wantToken(t, step, id.Token(""), want.status)
-
-			var traits policy.Traits
-			step.AdjustTraits(&traits)
-			if traits.Level != want.level {
-				t.Errorf("the feature level is %d, want %d", traits.Level, want.level)
-			}
+			wantToken(t, step, id.Token(""), want)
 		})
 	}
 }

@@ -200,9 +200,6 @@ func (j *JWT) acceptedAudiences() []string {
 
 func (j *JWT) hasAnyAudience() bool { return len(j.Audience) == 1 && j.Audience[0] == lint.AnyAudience }
 
-// anyAudienceLevel is the feature level of [lint.AnyAudience], which the previous release compares literally.
-const anyAudienceLevel = 22
-
 // inlineSigner is the signer of the options key and shared_secret. It does not depend on their values, so that users
 // keep their rate limit counts when the key is rotated.
 const inlineSigner = "key"
@@ -372,10 +369,6 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 
 	if j.KeyQuery != "" {
 		t.CredentialParams = append(t.CredentialParams, j.KeyQuery)
-		t.Level = max(t.Level, keyQueryLevel)
-	}
-	if j.hasAnyAudience() {
-		t.Level = max(t.Level, anyAudienceLevel)
 	}
 
 	// Record the defaults of the options that decide who is admitted: the resource as the audience, and no tenants.

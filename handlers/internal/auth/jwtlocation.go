@@ -7,9 +7,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
-// keyQueryLevel is the feature level of the option key_query of jwt.
-const keyQueryLevel = 22
-
 // token returns the token of a request or "", and reports whether the request has more than one. The Authorization
 // header takes precedence over the query, and that over the cookie.
 func (j *JWT) token(r *http.Request) (text string, several bool) {

@@ -9,7 +9,6 @@ import (
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -29,7 +28,6 @@ func TestClientSecretMakesNoSession(t *testing.T) {
 	}{
 		"another node":         {newShop(t, id.URL, ""), 200},
 		"another gateway":      {withKey("the key of a laptop", nil), 401},
-		"the previous release": {withKey("", cookiekey.ErrPreviousRelease), 401},
 		"another internal URL": {newShop(t, id.URL, `, "internal_url": "`+id.URL+`"`), 401},
 	} {
 		t.Run(name, func(t *testing.T) { tt.maker.loggedIn(t).want(data, production.URL, tt.want, "") })
@@ -37,11 +35,6 @@ func TestClientSecretMakesNoSession(t *testing.T) {
 
 	t.Run("an unavailable key", func(t *testing.T) {
 		newBrowser(t).want(html, withKey("", errors.New("it is locked")).URL, 503, "it is locked")
-	})
-	t.Run("a short client secret beside the previous release", func(t *testing.T) {
-		s := withKey("", cookiekey.ErrPreviousRelease)
-		s.policy.env.Secrets = testSecrets{"login": "short"}
-		newBrowser(t).want(html, s.URL, 503, "not all members of the cluster are upgraded")
 	})
 }
 

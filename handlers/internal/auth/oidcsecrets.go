@@ -137,13 +137,8 @@ func (o *OIDC) currentCookieSecret(r *http.Request, clientSecret string) (string
 // their own in the issuer's place.
 func (o *OIDC) generatedCookieSecret(ctx context.Context, clientSecret string) (string, error) {
 	key, err := o.gatewayKey()(ctx)
-	if err == nil {
-		return key + "\x00" + o.InternalURL + "\x00" + clientSecret, nil
+	if err != nil {
+		return "", fmt.Errorf("there is no key for cookies: %w", err)
 	}
-
-	// The previous release uses the client secret alone, if it is long enough.
-	if errors.Is(err, cookiekey.ErrPreviousRelease) && len(clientSecret) >= minCookieSecret {
-		return clientSecret, nil
-	}
-	return "", fmt.Errorf("there is no key for cookies: %w", err)
+	return key + "\x00" + o.InternalURL + "\x00" + clientSecret, nil
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/store/outcomes"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/effects"
 )
 
@@ -62,7 +61,6 @@ func Spec() policy.Spec {
 			Exclusive:    true,
 			CacheSafe:    true,
 			Rehearsal:    policy.Run,
-			Level:        state.RequestOutcomeLevel,
 		},
 	}
 }

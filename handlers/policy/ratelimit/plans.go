@@ -18,12 +18,8 @@ type PlanLimit int
 // those are errors that users make.
 const Unlimited PlanLimit = math.MinInt
 
-const (
-	// unlimitedText is how users write [Unlimited].
-	unlimitedText = "unlimited"
-	// unlimitedLevel is the feature level of [Unlimited].
-	unlimitedLevel = 22
-)
+// unlimitedText is how users write [Unlimited].
+const unlimitedText = "unlimited"
 
 // MarshalJSON implements [json.Marshaler].
 func (p PlanLimit) MarshalJSON() ([]byte, error) {

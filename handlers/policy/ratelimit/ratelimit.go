@@ -329,12 +329,6 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = readsUser(l.By, l.Plans)
 	t.NeedsUsage = l.isBudget()
-
-	for _, limit := range l.Plans {
-		if limit == Unlimited {
-			t.Level = max(t.Level, unlimitedLevel)
-		}
-	}
 }
 
 var (

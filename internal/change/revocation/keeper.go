@@ -144,11 +144,8 @@ func (r *Review) RecordOps(ctx context.Context) ([]state.Op, error) {
 	return r.records.ops(ctx, r.keeper.Sealer)
 }
 
-// canRecord reports whether records can be stored. While a cluster is being upgraded, only the history has revocations.
-func (k Keeper) canRecord() bool {
-	level, _ := k.DB.ClusterLevel() // it fails only for a closed store, and so does the change
-	return k.Sealer != nil && level >= state.RevocationLevel
-}
+// canRecord reports whether records can be stored. Their values must be encrypted.
+func (k Keeper) canRecord() bool { return k.Sealer != nil }
 
 // maxNamesInNote is how many resources a note names.
 const maxNamesInNote = 20

@@ -118,13 +118,14 @@ func TestRenamingUndoesNoRevocation(t *testing.T) {
 // Files of an earlier release could lift a suspension. The history then shows that it is over.
 func TestRevocationThatFilesHaveUndoneIsOver(t *testing.T) {
 	t.Parallel()
-	s := newSiteBeforeUpgrade(t, keyring.NewKEK())
-	s.apply("command", consumer("bob", true))
+	s := newSite(t, keyring.NewKEK())
+	suspend, err := state.Put(consumer("bob", true), state.Condition{})
+	s.must(err)
 	lift, err := state.Put(consumer("bob", false), state.Condition{})
 	s.must(err)
-	s.must(s.store.Apply(state.Command{Ops: []state.Op{lift}, Origin: &state.Origin{Source: "file"}}).Err)
+	s.commitUnrecorded("command", suspend)
+	s.commitUnrecorded("file", lift)
 
-	s.finishUpgrade()
 	s.apply("file", consumer("bob", true))
 	s.apply("file", consumer("bob", false))
 	s.wantAllowed("after files have lifted their own suspension", "consumer bob")
@@ -240,14 +241,11 @@ func TestDeletedNamespaceTakesRecordsAlong(t *testing.T) {
 
 func TestRevocationBeforeUpgradeIsRecordedByFiles(t *testing.T) {
 	t.Parallel()
-	s := newSiteBeforeUpgrade(t, keyring.NewKEK())
+	s := newSite(t, keyring.NewKEK())
 	s.apply("file", consumer("ada", false), apiKey("leaked", 0))
-	s.apply("command", apiKey("leaked", 0).Key())
-	s.apply("file", apiKey("leaked", 0))
-	s.wantAllowed("during the upgrade")
-	s.wantRecords("during the upgrade", 0)
+	s.commitUnrecorded("command", state.Delete(apiKey("leaked", 0).Key(), state.Condition{}))
+	s.wantRecords("before the upgrade", 0)
 
-	s.finishUpgrade()
 	for _, want := range []bool{true, false} {
 		plan, err := s.Plan(s.from("file"), change.Change{Object: apiKey("leaked", 0)})
 		s.must(err)

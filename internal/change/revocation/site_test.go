@@ -29,15 +29,7 @@ type site struct {
 	accepted []string // the warnings that each change accepts
 }
 
-// newSite returns a store whose nodes all support records.
 func newSite(t *testing.T, kek *keyring.KEK) *site {
-	t.Helper()
-	s := newSiteBeforeUpgrade(t, kek)
-	s.finishUpgrade()
-	return s
-}
-
-func newSiteBeforeUpgrade(t *testing.T, kek *keyring.KEK) *site {
 	t.Helper()
 	store := changetest.New(t)
 	keys := keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})
@@ -47,9 +39,10 @@ func newSiteBeforeUpgrade(t *testing.T, kek *keyring.KEK) *site {
 	return s
 }
 
-func (s *site) finishUpgrade() {
-	level := state.Op{Key: state.ClusterLevelKey(), Data: []byte(strconv.Itoa(state.FeatureLevel))}
-	s.must(s.store.Apply(state.Command{Ops: []state.Op{level}}).Err)
+// commitUnrecorded commits an operation as old releases did, which kept revocations only in the history.
+func (s *site) commitUnrecorded(source string, op state.Op) {
+	s.Helper()
+	s.must(s.store.Apply(state.Command{Ops: []state.Op{op}, Origin: &state.Origin{Source: source}}).Err)
 }
 
 func (s *site) must(err error) {

@@ -14,21 +14,11 @@ const (
 	// BaseLevel is the feature level of the previous release, which is the oldest that may run in a cluster with this
 	// one. Everything up to it needs no gate. Every command declares at least this level, so that a forgotten node of
 	// an older release halts instead of misreading it.
-	BaseLevel = 21
+	BaseLevel = 22
 
 	// FeatureLevel is the highest feature level that this release supports. What the previous release would misread
 	// needs this level.
-	FeatureLevel = 22
-
-	// RevocationLevel is the feature level that [Revocation] records need.
-	RevocationLevel = 22
-
-	// RequestOutcomeLevel is the feature level that [RequestOutcome] records need.
-	RequestOutcomeLevel = 22
-
-	// BaselineLevel is the feature level from which documents get a [resource.Baseline]. The previous release reads
-	// such a document correctly, but would drop the baseline when it writes one.
-	BaselineLevel = 22
+	FeatureLevel = 23
 )
 
 // ClusterLevelKey returns the key of the record with the feature level that all members support.
@@ -55,13 +45,8 @@ func (c *Command) Level() int {
 
 // levelOfData returns the feature level that a resource needs, given its stored data, or 0 if it needs none.
 func levelOfData(key resource.Key, data []byte) int {
-	switch key.Kind {
-	case Candidate:
+	if key.Kind == Candidate {
 		return levelOfCandidate(data)
-	case Revocation:
-		return RevocationLevel
-	case RequestOutcome:
-		return RequestOutcomeLevel
 	}
 	if k, ok := resource.KindByName(key.Kind); ok {
 		return k.LevelOf(data)
