@@ -90,7 +90,7 @@ func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
 			"ignore", "canaryBy", "maxLatency", "acceptUntested", "expect", "await", "awaitUrl", "tokenHash", "hold",
 			"consistency", "index", "dryRun":
-		case "conclusive", "rules", "byAttempts": // with these, clients of 0.11.0 ask for what is now the default
+		case "conclusive", "rules", "byAttempts": // the CLI of 0.12.0 sends these, and they have no effect
 		case "maxErrors":
 			if query.Get("canary") == "" {
 				warnings.Add(lint.UnknownParameter, "", "maxErrors has no effect without canary")

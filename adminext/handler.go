@@ -186,7 +186,6 @@ func (c *call) prepareContext() {
 	// An unattended change is made by a program, so no person reads its warnings.
 	if c.r.Header.Get("X-DGate-Unattended") == "true" {
 		ctx = change.WithUnattended(ctx)
-		c.w.Header().Set("X-DGate-Unattended", "true") // the CLI of 0.11.0 refuses to deploy without it
 	}
 	c.r = c.r.WithContext(ctx)
 }

@@ -14,9 +14,9 @@ import (
 // c.lintOptions and the request's context.
 func (c *call) applyLintOptions() error {
 	query := c.r.URL.Query()
-	strict, err := lint.ParseStrict(query.Get("strict"))
+	strict, err := parseStrict(query.Get("strict"))
 	if err != nil {
-		return resource.Errorf(resource.BadRequest, "strict %v", err)
+		return err
 	}
 	for _, entry := range query["ignore"] {
 		if err := lint.CheckIgnore(entry); err != nil {
@@ -26,13 +26,18 @@ func (c *call) applyLintOptions() error {
 
 	c.lintOptions = lint.Options{Strict: strict, Ignore: query["ignore"]}
 	c.r = c.r.WithContext(change.WithStrictness(c.r.Context(), c.lintOptions))
-
-	// Without these headers, the CLI of 0.11.0 refuses --strict, or does not send its --ignore.
-	if c.lintOptions.Strict {
-		c.w.Header().Set("X-DGate-Strict", "true")
-		c.w.Header().Add("X-DGate-Strict", "all")
-	}
 	return nil
+}
+
+// parseStrict reads the value of the query parameter strict.
+func parseStrict(value string) (bool, error) {
+	switch value {
+	case "", "false":
+		return false, nil
+	case "true", "all": // the CLI of 0.12.0 sends all
+		return true, nil
+	}
+	return false, resource.Errorf(resource.BadRequest, "strict must be true or false, not %q", value)
 }
 
 // reportedFindings returns the findings that the request does not ignore, and their messages for the JSON field

@@ -73,7 +73,6 @@ var parameters = map[string]struct{ typ, help string }{
 	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"service":        {"string", "Only this service."},
 	"shared":         {"boolean", "List the budgets that all clients share, instead of each consumer's usage."},
-	"keepInstances":  {"boolean", "Has no effect."},
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},
 	"status":         {"string", "A status such as 429, or a class such as 5xx."},
@@ -82,8 +81,6 @@ var parameters = map[string]struct{ typ, help string }{
 	"until":          {"string", "End, in the format of since."},
 	"If-Match":       {"string", "The resource must have one of these ETags."},
 	"If-None-Match":  {"string", "ETags that the resource must not have; * if it must not exist."},
-
-	"keepCollections": {"boolean", "Has no effect."},
 }
 
 func resourceSchema(*call) (*reply, error) {

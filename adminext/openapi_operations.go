@@ -268,7 +268,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"POST /history/{index}/revert": {
 			"revert",
 			"Undo a transaction",
-			"credentials keepCollections dryRun strict ignore",
+			"credentials dryRun strict ignore",
 			nil,
 			applied,
 		},
@@ -403,12 +403,12 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"POST /cluster/restore/drop-unreadable": {
 			"restoreDroppingUnreadable",
 			"Restore a backup without what the node cannot decrypt",
-			"dryRun keepInstances credentials",
+			"dryRun credentials",
 			backupBody,
 			d.okResponses(adminapi.Dropped{}),
 		},
 		"POST /cluster/restore/preview": {
-			"previewRestore", "Get the warnings of a restore", "keepInstances credentials", backupBody,
+			"previewRestore", "Get the warnings of a restore", "credentials", backupBody,
 			d.okResponses(struct{}{}),
 		},
 	}

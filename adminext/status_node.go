@@ -140,7 +140,7 @@ var fixedPathEndpoints = []struct {
 		methods{http.MethodPost: {run: clusterRestore, requiredPermission: permAdmin, secretAction: "a restore"}},
 	},
 	{
-		[]string{"cluster", "restore", "keep-instances"}, // every restore keeps them
+		[]string{"cluster", "restore", "keep-instances"}, // the CLI of 0.12.0 uses this path for every restore
 		methods{
 			http.MethodPost: {run: clusterRestore, requiredPermission: permAdmin, secretAction: "a restore"},
 		},

@@ -156,15 +156,6 @@ func TestLevelWithALostOutdatedMember(t *testing.T) {
 	}
 }
 
-// A node of 0.11.0 gives up its locks if this call fails with not_found.
-func TestKeepAliveOfPreviousRelease(t *testing.T) {
-	t.Parallel()
-	s := mustStore(t, newSingleNodeCluster(t).nodes[0])
-	if err := s.rpc.callLeader(t.Context(), "keepalive", map[string]string{"session": "a"}, nil); err != nil {
-		t.Errorf("keepalive = %v, want no error", err)
-	}
-}
-
 func init() {
 	policyinfo.Register(policyinfo.Entry{
 		Name:   "new",

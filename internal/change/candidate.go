@@ -78,7 +78,7 @@ func CandidateOps(c *candidate.Record) ([]state.Op, error) {
 
 // putCandidateOp returns the operation that stores c, provided that the stored record still has the given version.
 func putCandidateOp(c *candidate.Record, version uint64) (state.Op, error) {
-	data, err := c.Encode()
+	data, err := json.Marshal(c)
 	return state.Op{Key: CandidateKey(c.Namespace), Data: data, If: state.IfVersion(version)}, err
 }
 

@@ -110,8 +110,6 @@ if run in a terminal.`,
 		},
 	}
 
-	cmd.Flags().Bool("keep-collections", false, "has no effect")
-	_ = cmd.Flags().MarkHidden("keep-collections") // the flag exists
 	cmd.Flags().StringVar(&credentials, "credentials", "", "`restore|keep` changed and revoked credentials")
 	values := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("credentials", values) // the flag exists

@@ -17,16 +17,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// A server of 0.11.0 rejects only some warnings with strict=true.
-func TestStrictAsksForAllWarnings(t *testing.T) {
+func TestStrictIsSentWithAcceptedNames(t *testing.T) {
 	sh := newInterceptedShell(t, func(_ *admintest.App, _ http.ResponseWriter, r *http.Request) bool {
-		const want = "ignore=changed-behavior&strict=all"
+		const want = "ignore=changed-behavior&strict=true"
 		if r.Method == http.MethodDelete && r.URL.RawQuery != want {
 			t.Errorf("the server got the query %q, want %q", r.URL.RawQuery, want)
 		}
 		return false
 	})
 	sh.mustRun(t, "route create a paths=/a methods=GET", "route delete a --strict --ignore changed-behavior")
+}
+
+func TestFlagsWithoutEffectAreRefused(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.expectOutput(t, "route delete a --strict=all", 1, `invalid argument "all"`)
+	sh.expectOutput(t, "apply -f - --canary 5% --conclusive", 1, "--conclusive")
+	sh.expectOutput(t, "restore backup --keep-instances", 1, "--keep-instances")
+	sh.expectOutput(t, "revert 1 --keep-collections", 1, "--keep-collections")
 }
 
 // combinationApp warns about a change that includes both the resource "guarded" and the resource "wide".

@@ -190,10 +190,10 @@ func TestCanaryParameters(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	const batch = `{"operations": [{"kind": "service", "put": {"name": "s", "urls": ["http://up.test"]}}]}`
-	const awaiting = "PUT /candidate?canary=5&step=1h&rules=2&await=service/default/s"
+	const awaiting = "PUT /candidate?canary=5&step=1h&await=service/default/s"
 
 	for _, tt := range [][2]string{
-		{awaiting + "&byAttempts=true&awaitUrl=service/default/other:0", "awaitUrl must be a service of await"},
+		{awaiting + "&awaitUrl=service/default/other:0", "awaitUrl must be a service of await"},
 		{awaiting + "&awaitUrl=service/default/s:1", "has no urls[1]"},
 		{"PUT /candidate?canary=5&dryRun=true", "does not support dryRun"},
 		{"PUT /candidate?rehearse=1h&maxErrors=5&strict=true", "strict mode rejects"},

@@ -59,12 +59,12 @@ func awaitRunningCandidate(g *fixture.Gateway) {
 	g.AwaitReport("", func(r *candidate.Report) bool { return r.State == candidate.Running && len(r.Nodes) > 0 })
 }
 
-// Chance explains one failure. The flag --conclusive is still accepted, and makes no difference.
+// Chance explains one failure.
 func TestCanaryInDoubt(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	g := startPriceProject(t)
-	_, wait := deployJob(g, "--canary 100% --canary-by request --step 1s --max-latency 1h --wait --strict --conclusive")
+	_, wait := deployJob(g, "--canary 100% --canary-by request --step 1s --max-latency 1h --wait --strict")
 	awaitRunningCandidate(g)
 
 	g.AsClient(0, "/r/bad")

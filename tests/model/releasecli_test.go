@@ -35,7 +35,7 @@ var pipelineCommands = []pipelineCommand{
 			"--ignore denied-by-default --ignore unpriced-calls --ignore module-before-guard",
 		0,
 	},
-	{"check-next", "caddy dgate check $NEXT --envfile production.env --strict=all", 2},
+	{"check-next", "caddy dgate check $NEXT --envfile production.env --strict", 2},
 
 	{"diff-unchanged", "dgate-cli diff $LIVE --envfile production.env --prune", 0},
 	{"diff-variables", "dgate-cli diff $LIVE --envfile staging.env", 2},

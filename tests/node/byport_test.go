@@ -54,7 +54,7 @@ func startPorts(t *testing.T) (plain, a, b *https) {
 func (h *https) putPortDomain(path, pattern string, f fields) {
 	h.t.Helper()
 	f["patterns"], f["ports"] = []string{pattern}, []json.Number{json.Number(h.Env()["HTTPS_PORT"])}
-	h.put("domain/"+path+"?strict=all&ignore=certificate-dates", string(encodeJSON(f)))
+	h.put("domain/"+path+"?strict=true&ignore=certificate-dates", string(encodeJSON(f)))
 }
 
 func (h *https) checkNamespace(host, namespace string) {

@@ -263,7 +263,7 @@ func TestRestoreKeepsInstances(t *testing.T) {
 	has("new.test:80")
 
 	updateOrdersInstances(g, http.MethodPut, "addresses")
-	g.CLI("restore", backup, "--keep-instances", "--yes")
+	g.CLI("restore", backup, "--yes")
 	if got := serviceHealth(g, "orders").Upstreams; len(got) != 0 {
 		t.Errorf("after a restore, an emptied list has %v, want no addresses", got)
 	}

@@ -309,8 +309,6 @@ func (c *Client) newRequest(
 	req.Header.Set("User-Agent", fmt.Sprintf(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
-	// Without this header, a server of 0.11.0 omits projects and the marker of preserveHost from its listings.
-	req.Header.Set("X-DGate-Accept", resource.PreserveHostMarker)
 	if c.options.Unattended {
 		req.Header.Set("X-DGate-Unattended", "true")
 	}

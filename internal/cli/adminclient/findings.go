@@ -24,8 +24,7 @@ func (c *Client) withStrictParams(query url.Values) url.Values {
 	options := c.options.WarningOptions
 	params := url.Values{}
 	if options.Strict && !query.Has("dryRun") {
-		// With the value true, a server of 0.11.0 would reject only some warnings.
-		params = url.Values{"strict": {"all"}, "ignore": options.Ignore}
+		params = url.Values{"strict": {"true"}, "ignore": options.Ignore}
 	} else {
 		// The command filters out ignored warnings itself. But this one also permits files to overwrite data.
 		for _, entry := range options.Ignore {

@@ -234,8 +234,6 @@ has such values, back it up, and restore that backup with this flag.`,
 	}
 
 	cmd.Flags().StringVar(&identityFile, "identity", "", "age identity `file` to decrypt the backup with")
-	cmd.Flags().Bool("keep-instances", false, "has no effect")
-	_ = cmd.Flags().MarkHidden("keep-instances") // the flag exists
 	cmd.Flags().Bool("drop-unreadable", false, "leave out the secrets and certificates whose encryption key is lost")
 	cmd.Flags().String("credentials", "", "`restore|keep` what was revoked since the backup (default keep)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
@@ -356,25 +354,19 @@ type restoreOptions struct {
 	credentials    string
 }
 
-// call returns the call that restores a backup, or previews that. The options of a real restore select a path of their
-// own.
+// call returns the call that restores a backup, or previews that.
 func (o restoreOptions) call() adminclient.Call {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}, Query: url.Values{}}
 	if o.credentials != "" {
 		call.Query.Set("credentials", o.credentials)
 	}
 
-	// A server of 0.11.0 keeps the lists of instances only on request.
 	switch {
 	case o.dropUnreadable:
 		call.Path = append(call.Path, "drop-unreadable")
 		call.Query.Set("dryRun", strconv.FormatBool(o.preview))
-		call.Query.Set("keepInstances", "true")
 	case o.preview:
 		call.Path = append(call.Path, "preview")
-		call.Query.Set("keepInstances", "true")
-	default:
-		call.Path = append(call.Path, "keep-instances")
 	}
 	return call
 }

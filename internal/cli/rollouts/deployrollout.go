@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -137,22 +135,13 @@ func (d *deployment) startAfterOtherCandidates(
 // startCandidate makes one attempt to start a candidate. A signal does not interrupt it, because that could leave the
 // candidate behind.
 func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
-	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, withDeployRules(query))
+	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, query)
 	if err != nil {
 		// A canary that did start would already serve requests.
 		d.outcomeUnknown = query.Has("canary") && !certainlyHadNoEffect(err)
 		return nil, err
 	}
 	return &waiter{commands: d.commands, cmd: d.cmd, client: d.client, report: report}, nil
-}
-
-// withDeployRules returns a copy of a candidate's options that asks for the rules of deploy. A server of 0.11.0 applies
-// them only with these parameters.
-func withDeployRules(query url.Values) url.Values {
-	query = maps.Clone(query)
-	query.Set("rules", strconv.Itoa(candidate.Rules2))
-	query.Set("byAttempts", "true")
-	return query
 }
 
 // otherCandidate describes an active candidate that the plan has to wait for, or returns "".

@@ -268,7 +268,7 @@ func (v *verification) stopCommand() {
 // serveClients gives the verified canary its stages, and removes its token, which the test may have put into logs.
 // Starting a canary anew would instead revive one that someone has just aborted.
 func (v *verification) serveClients() error {
-	query := withDeployRules(v.canaryQuery())
+	query := v.canaryQuery()
 	query.Set("tokenHash", "")
 
 	report, err := v.client.AdjustCanary(v.cmd.Context(), v.canary.report.ID, query)

@@ -100,8 +100,6 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 		(*duration.Flag)(&t.deadline), "deadline",
 		"with --wait, abort the canary after this `duration`, or on SIGINT or SIGTERM",
 	)
-	flags.Bool("conclusive", false, "") // only a server of 0.11.0 needs it to abort a canary in doubt
-	_ = flags.MarkHidden("conclusive")
 
 	cmd.PreRunE = func(*cobra.Command, []string) error { return t.checkFlags(s, cmd) }
 }
@@ -173,7 +171,6 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 		"max-4xx":       "max4xx",
 		"max-latency":   "maxLatency",
 		"canary-by":     "canaryBy",
-		"conclusive":    "conclusive",
 	}
 	for flag, param := range paramByFlag {
 		if f := cmd.Flags().Lookup(flag); f.Changed {

@@ -2,7 +2,6 @@ package session
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,27 +12,11 @@ import (
 
 // AddWarningFlags adds --strict and --accept to a command. strictUsage is the help text of --strict.
 func AddWarningFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
-	cmd.Flags().VarPF((*strictValue)(&options.Strict), "strict", "", strictUsage).NoOptDefVal = "true"
+	cmd.Flags().BoolVar(&options.Strict, "strict", options.Strict, strictUsage)
 	cmd.Flags().Var(
 		&acceptValue{options: options}, acceptFlag,
 		"accept the warnings with this `name`, or with name:route/orders those about one resource; may be repeated",
 	)
-}
-
-// strictValue is a boolean flag that also takes the value all.
-type strictValue bool
-
-func (v *strictValue) Type() string { return "bool" }
-
-func (v *strictValue) String() string { return strconv.FormatBool(bool(*v)) }
-
-func (v *strictValue) Set(text string) error {
-	if on, err := strconv.ParseBool(text); err == nil {
-		text = strconv.FormatBool(on)
-	}
-	strict, err := lint.ParseStrict(text)
-	*v = strictValue(strict)
-	return err
 }
 
 // AddStrictFlags adds --strict and --accept to a command that changes resources or plans a change.

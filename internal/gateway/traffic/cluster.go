@@ -60,7 +60,6 @@ const (
 type nodeRequest struct {
 	Topic topic
 	Query Query
-	Fine  bool // always true; without it, a node of 0.11.0 responds with [coarseCounts]
 }
 
 // nodeResponse is a node's response, in which only the fields for the topic are set. It is sent as a gob, whose size
@@ -159,7 +158,7 @@ func (cq *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeR
 	responses := make([]*nodeResponse, len(cq.others))
 	var wg sync.WaitGroup
 	for i, id := range cq.others {
-		wg.Go(func() { responses[i] = cq.askRemote(ctx, id, nodeRequest{Topic: t, Query: q, Fine: true}) })
+		wg.Go(func() { responses[i] = cq.askRemote(ctx, id, nodeRequest{Topic: t, Query: q}) })
 	}
 	all := []*nodeResponse{cq.respondLocally(t, &q)}
 	all[0].id = cq.Cluster.Self()
@@ -384,11 +383,6 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	var events []tail.Event
 	var omitted int
 	for _, n := range cq.askNodes(ctx, topicFailures, q) {
-		// A node of 0.11.0 ignores the ID, and responds with other requests.
-		if len(n.Failures) > 0 && !matchesFilter(q.RequestID, n.Failures[0].ID) {
-			continue
-		}
-
 		for _, e := range n.Failures {
 			// An event that already has a node name was handed over by a node that has left the cluster, and keeps its
 			// node.

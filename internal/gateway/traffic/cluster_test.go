@@ -50,8 +50,6 @@ func (m *member) Ask(ctx context.Context, id string, request []byte) ([]byte, er
 	case "hung":
 		<-ctx.Done()
 		return nil, ctx.Err()
-	case "0.11.0": // it ignores the field that it does not know
-		request = []byte(strings.Replace(string(request), `"RequestID"`, `"Unknown"`, 1))
 	}
 	return m.all[id].Respond(request)
 }
@@ -139,10 +137,9 @@ func TestFailuresOfNodes(t *testing.T) {
 }
 
 func TestFailureByRequestID(t *testing.T) {
-	nodes := newCluster("a", "b", "0.11.0")
+	nodes := newCluster("a", "b")
 	for _, id := range []string{"wanted", "other"} {
 		nodes["b"].Recorder.RecordFailure(&tail.Event{ID: id, Status: 500})
-		nodes["0.11.0"].Recorder.RecordFailure(&tail.Event{Status: 500})
 	}
 
 	got := nodes["a"].Failures(t.Context(), Query{RequestID: "wanted", Limit: 1})

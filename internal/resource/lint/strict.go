@@ -8,17 +8,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ParseStrict reads the value of --strict, or of the query parameter strict. "all" is a synonym of "true".
-func ParseStrict(value string) (bool, error) {
-	switch value {
-	case "", "false":
-		return false, nil
-	case "true", "all":
-		return true, nil
-	}
-	return false, fmt.Errorf("must be true or false, not %q", value)
-}
-
 // Options say whether findings fail a change, and which the user accepts.
 type Options struct {
 	// Strict makes each finding fail a change, unless the user accepts it.

@@ -9,16 +9,9 @@ import (
 )
 
 func TestStrictFailsOnEveryRule(t *testing.T) {
-	for _, value := range []string{"true", "all"} {
-		strict, err := ParseStrict(value)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		for _, doc := range Docs() {
-			if !(Options{Strict: strict}).Fails(Finding{Rule: doc.Rule}) {
-				t.Errorf("%s passes strict=%s, want it to fail", doc.Rule, value)
-			}
+	for _, doc := range Docs() {
+		if !(Options{Strict: true}).Fails(Finding{Rule: doc.Rule}) {
+			t.Errorf("%s passes in strict mode, want it to fail", doc.Rule)
 		}
 	}
 }

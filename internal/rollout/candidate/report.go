@@ -65,11 +65,6 @@ type Report struct {
 	Project    string        `json:"project,omitempty"`
 	TokenHash  string        `json:"tokenHash,omitempty"`
 
-	// Rules is [Rules2], ByAttempts is true, and so is Conclusive for a canary. The CLI of 0.11.0 needs them.
-	Rules      int  `json:"rules,omitempty"`
-	ByAttempts bool `json:"byAttempts,omitempty"`
-	Conclusive bool `json:"conclusive,omitempty"`
-
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a running canary exceeds.
 	Doubts []string `json:"doubts,omitzero"`
 	// EmptySteps are the shares of the finished steps in which the canary served no affected request.
@@ -129,9 +124,6 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Counts:     Sum(), // the sum of no counts has empty lists and maps
 		Unattended: rec.Unattended,
 		TokenHash:  rec.TokenHash,
-		Rules:      Rules2,
-		ByAttempts: true,
-		Conclusive: rec.Mode == Canary,
 	}
 
 	if !rec.Ends.IsZero() {
@@ -179,7 +171,7 @@ func (r *Report) concludeRehearsal(rec *Record) {
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
 	reasons := r.inconclusiveReasons(rec, untestedReason)
-	r.Doubts = append([]string{}, reasons...) // the CLI of 0.11.0 refuses --accept response if it is nil
+	r.Doubts = append([]string{}, reasons...) // the JSON of a rehearsal has the list even if it is empty
 
 	if r.Counts.Changed > r.ChangedUpstream { // some difference reaches clients, not just the upstream
 		r.Verdict = Changed
