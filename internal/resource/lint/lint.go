@@ -5,8 +5,8 @@
 // link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
 // packages, and report with the rules that are defined here.
 //
-// strict.go has --strict and --accept, retired.go the names of deleted rules, and defects.go the findings that refuse a
-// change. To find a rule, search for its name, such as "guard-bypass". The families whose file names do not say it all:
+// strict.go has --strict and --accept, and defects.go the findings that refuse a change. To find a rule, search for its
+// name, such as "guard-bypass". The families whose file names do not say it all:
 //
 //   - audience.go: the applications whose tokens a jwt step accepts
 //   - auth.go: the other options of authentication policies, such as issuers, login paths and claims
@@ -44,8 +44,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Rule is the name of a kind of warning. Users write it in their pipelines, so it never changes. See also
-// [retiredRules].
+// Rule is the name of a kind of warning. Users write it in their pipelines, so it never changes.
 type Rule string
 
 // Doc explains a rule in the reference. Its texts are Markdown.

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,16 +17,20 @@ type Options struct {
 	Ignore []string
 }
 
+// wellFormedRule matches the names that rules can have: lowercase words, of which there are at least two.
+var wellFormedRule = regexp.MustCompile(`^[a-z][a-z0-9]*-[a-z0-9-]+$`)
+
 // CheckIgnore returns an error unless entry is valid in [Options.Ignore]: RULE, RULE:KIND/NAME or
-// RULE:KIND/NAMESPACE/NAME.
+// RULE:KIND/NAMESPACE/NAME. The rule need not exist, so that pipelines outlive the deletion of a warning. A misspelled
+// name accepts nothing.
 func CheckIgnore(entry string) error {
 	if strings.Contains(entry, ",") {
 		return fmt.Errorf("%q is a list; name one rule at a time", entry)
 	}
 
 	name, target, hasTarget := strings.Cut(entry, ":")
-	if !canBeIgnored(Rule(name)) {
-		return unknownRuleError(name)
+	if !wellFormedRule.MatchString(name) {
+		return fmt.Errorf("%q is not a rule; a warning ends with the name of its rule, such as guard-removed", name)
 	}
 
 	kindName, path, _ := strings.Cut(target, "/")
@@ -37,24 +42,6 @@ func CheckIgnore(entry string) error {
 		)
 	}
 	return nil
-}
-
-// canBeIgnored reports whether a name is that of a rule, of a plugin's rule, or of a retired one.
-func canBeIgnored(name Rule) bool {
-	_, isDefined := docsByRule[name]
-	return isDefined || strings.HasPrefix(string(name), pluginRulePrefix) || slices.Contains(retiredRules, name)
-}
-
-// unknownRuleError returns the error for a name that is not a rule. It suggests a similar one, if there is any.
-func unknownRuleError(name string) error {
-	var names []string
-	for _, doc := range Docs() {
-		names = append(names, string(doc.Rule))
-	}
-	if near := resource.ClosestMatch(name, names); near != "" {
-		return fmt.Errorf("%q is not a rule; did you mean %s?", name, near) //nolint:staticcheck // it is a question
-	}
-	return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
 }
 
 // Accepts reports whether the user has accepted a finding. An entry that names a resource without a namespace covers
