@@ -17,8 +17,8 @@ type Options struct {
 	Ignore []string
 }
 
-// wellFormedRule matches the names that rules can have: lowercase words, of which there are at least two.
-var wellFormedRule = regexp.MustCompile(`^[a-z][a-z0-9]*-[a-z0-9-]+$`)
+// wellFormedRule matches the names that rules can have.
+var wellFormedRule = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
 // CheckIgnore returns an error unless entry is valid in [Options.Ignore]: RULE, RULE:KIND/NAME or
 // RULE:KIND/NAMESPACE/NAME. The rule need not exist, so that pipelines outlive the deletion of a warning. A misspelled

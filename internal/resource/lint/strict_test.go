@@ -70,7 +70,6 @@ func TestCheckIgnore(t *testing.T) {
 		"":                                   "is not a rule",
 		"guard-remove":                       "",
 		"Guard removed":                      "is not a rule",
-		"response":                           "is not a rule",
 		"guard-removed:route/a,first-domain": "is a list",
 		"guard-removed:":                     "is not a resource",
 		"guard-removed:orders":               "write it like guard-removed:route/orders",

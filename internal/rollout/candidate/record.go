@@ -1,7 +1,7 @@
 // Package candidate describes a change that is tested on live requests before it is made: its stored record, what nodes
 // count and find, and the report that sums that up.
 //
-// record.go has the stored candidate, the steps of a canary, and which clients it serves. encode.go writes it.
+// record.go has the stored candidate, the steps of a canary, and which clients it serves.
 // expected.go has the errors that a change is meant to cause. token.go has the token with which a request asks for a
 // canary.
 //
