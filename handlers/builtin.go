@@ -54,7 +54,6 @@ func init() {
 	// Caddy's directives are ordered as they are registered, so the policies are sorted by phase first.
 	slices.SortStableFunc(builtin, func(a, b policy.Spec) int { return cmp.Compare(a.Traits.Phase, b.Traits.Phase) })
 	for _, spec := range builtin {
-		spec.Builtin = true
 		policy.Register(spec)
 		// An empty instance shows whether the policy is a Caddy module.
 		if module, ok := spec.New(new(policy.Env)).(caddy.Module); ok {

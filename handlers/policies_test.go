@@ -342,3 +342,15 @@ func TestUnsignedTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestPluginCannotTakeBuiltinName(t *testing.T) {
+	ip, _ := policy.Lookup("ip")
+	plugin := policy.Spec{Name: "headers", New: ip.New}
+
+	defer func() {
+		if got, want := recover(), `policy name "headers" is taken`; got != want {
+			t.Errorf("Register panicked with %v, want %s", got, want)
+		}
+	}()
+	policy.Register(plugin)
+}

@@ -55,8 +55,6 @@ type Spec struct {
 	Traits Traits
 	// Counters are the metrics that the policy increments with [Count].
 	Counters []Counter
-	// Builtin is set for DGate's own policies. A plugin leaves it false.
-	Builtin bool
 }
 
 // Counter is the Prometheus counter dgate_<Name>, with the labels namespace, route and Label.
@@ -123,12 +121,9 @@ var (
 
 // Register adds a policy. Call it from an init function. It panics if the spec is invalid or its name is taken.
 func Register(spec Spec) {
-	registered, taken := registry[spec.Name]
-	if taken && spec.yieldsToPlugin() {
-		return
-	}
+	_, taken := registry[spec.Name]
 	isStepKey := slices.Contains([]string{"when", "module", "options"}, spec.Name) // reserved in the syntax of a step
-	if (taken && !registered.yieldsToPlugin()) || isStepKey {
+	if taken || isStepKey {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
 
@@ -153,10 +148,9 @@ func Register(spec Spec) {
 	registry[spec.Name] = spec
 	namesByHandlerType[reflect.TypeOf(sample)] = spec.Name
 	policyinfo.Register(policyinfo.Entry{
-		Policy:          spec.describe(sample),
-		Counters:        spec.Counters,
-		ReplacesBuiltin: slices.Contains(lateBuiltinNames, spec.Name) && !spec.yieldsToPlugin(),
-		Traits:          spec.memoizedTraits(),
+		Policy:   spec.describe(sample),
+		Counters: spec.Counters,
+		Traits:   spec.memoizedTraits(),
 	})
 }
 
@@ -193,17 +187,6 @@ func (s Spec) traitsFor(data json.RawMessage) policyinfo.Traits {
 	}
 	return traits
 }
-
-// lateBuiltinNames are the names of the built-in policies that a plugin may replace. Stored steps may mean the plugin,
-// because it could register the name first.
-var lateBuiltinNames = []string{
-	policyinfo.Authenticate, policyinfo.BasicAuth, "concurrency", "grpc-web", "headers", "idempotency", "redirect",
-	"websocket",
-}
-
-// yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, in whichever order the two
-// are registered.
-func (s Spec) yieldsToPlugin() bool { return s.Builtin && slices.Contains(lateBuiltinNames, s.Name) }
 
 // Lookup returns a registered policy.
 func Lookup(name string) (Spec, bool) {

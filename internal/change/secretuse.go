@@ -143,7 +143,7 @@ func (a *attempt) secretUseWarnings(
 // addUnmetNeeds adds the warning that the value of a secret lacks what its policy needs.
 func addUnmetNeeds(findings *lint.Findings, use resource.SecretUse, needs string) {
 	name, policy := use.Secret.Name, use.Step.Policy
-	if policy == policyinfo.BasicAuth && !policyinfo.IsReplacedByPlugin(policy) { // it serves the other users
+	if policy == policyinfo.BasicAuth { // it serves the other users
 		findings.Add(lint.UnusableSecret, "", "the secret %s must have %s; only usable lines count", name, needs)
 		return
 	}

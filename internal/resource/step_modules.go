@@ -32,8 +32,7 @@ func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
-	case (s.Policy == policyinfo.Authenticate || s.Policy == policyinfo.WebSocket) &&
-		!policyinfo.IsReplacedByPlugin(s.Policy):
+	case s.Policy == policyinfo.Authenticate, s.Policy == policyinfo.WebSocket:
 		return s.policyModule("") // no path, because it is the step itself
 	case s.Policy == "auth":
 		var options struct{ Any json.RawMessage }

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/caddyserver/caddy/v2"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -111,36 +109,6 @@ func TestHtpasswdIsParsedOncePerValue(t *testing.T) {
 	secret.generation++
 	if _, exists := get().hashOf("bob"); !exists {
 		t.Error("after a change of the secret, bob is unknown, want the new users at once")
-	}
-}
-
-// ownBasicAuth is a user's policy from before basic-auth was built in.
-type ownBasicAuth struct {
-	policy.Handler `json:"-"`
-
-	Directory string `json:"directory"`
-}
-
-var registerOwnBasicAuth = sync.OnceFunc(func() {
-	builtin := BasicAuthSpec()
-	builtin.Builtin = true // as package handlers registers it
-
-	policy.Register(builtin)
-	policy.Register(policy.Spec{Name: "basic-auth", New: func(*policy.Env) policy.Handler { return new(ownBasicAuth) }})
-	policy.Register(builtin) // the order of init functions does not matter
-})
-
-func TestPluginReplacesBasicAuth(t *testing.T) {
-	registerOwnBasicAuth()
-	options := []byte(`{"directory": "ldap"}`)
-
-	spec, _ := policy.Lookup("basic-auth")
-	handler, _, err := spec.Decode(new(policy.Env), options)
-	if _, isOwn := handler.(*ownBasicAuth); !isOwn {
-		t.Errorf("a step got the handler %T and the error %v, want the plugin's", handler, err)
-	}
-	if traits := policyinfo.TraitsOf("basic-auth", options); traits.AdmitsAsGuard {
-		t.Errorf("a step got the traits %+v, want the plugin's, which is no guard", traits)
 	}
 }
 

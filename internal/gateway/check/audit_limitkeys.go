@@ -49,7 +49,7 @@ func (c traitCache) maySetUserField(step resource.Step, field string) bool {
 	if step.Module != "" { // only the policy authenticate lets a module name the user
 		return false
 	}
-	if fields, ok := userFieldsByPolicy[step.Policy]; ok && !policyinfo.IsReplacedByPlugin(step.Policy) {
+	if fields, ok := userFieldsByPolicy[step.Policy]; ok {
 		return slices.Contains(fields, field)
 	}
 

@@ -27,8 +27,6 @@ type Entry struct {
 	Counters []Counter
 	// Traits classifies a step of the policy with the given options.
 	Traits func(options json.RawMessage) Traits
-	// ReplacesBuiltin is true for a plugin that has the name of a built-in policy.
-	ReplacesBuiltin bool
 }
 
 // Authenticate is the name of the policy that runs a module's hook authenticate.
@@ -39,9 +37,6 @@ const BasicAuth = "basic-auth"
 
 // WebSocket is the name of the policy that runs a module's hooks clientMessage and upstreamMessage.
 const WebSocket = "websocket"
-
-// IsReplacedByPlugin reports whether a plugin takes the place of a built-in policy.
-func IsReplacedByPlugin(name string) bool { return registry[name].ReplacesBuiltin }
 
 // Counter is a metric that a policy declares.
 type Counter struct{ Name, Help, Label string }
@@ -55,7 +50,6 @@ func Register(e Entry) { registry[e.Name] = e }
 func List() ([]Policy, error) {
 	var all []Policy
 	err := json.Unmarshal(generated, &all)
-	all = slices.DeleteFunc(all, func(p Policy) bool { return IsReplacedByPlugin(p.Name) })
 
 	for name, e := range registry {
 		if !slices.ContainsFunc(all, func(p Policy) bool { return p.Name == name }) {
