@@ -108,7 +108,7 @@ func (c *call) compareWithStored(requested resource.Object) (compared resource.O
 	}
 
 	obj.Metadata().Project = stored.Metadata().Project // moving it to another project would be a change
-	return obj, record.Version, encodesAs(withSecretsOf(stored, obj), record.Data)
+	return obj, record.Version, encodeAlike(withSecretsOf(stored, obj), stored)
 }
 
 // pin makes a change store the object that [call.compareWithStored] has compared, and only over the version that it
@@ -138,10 +138,12 @@ func withSecretsOf(stored, obj resource.Object) resource.Object {
 	return restored
 }
 
-// encodesAs reports whether data is the stored form of obj.
-func encodesAs(obj resource.Object, data []byte) bool {
-	encoded, err := resource.Encode(obj)
-	return err == nil && bytes.Equal(encoded, data)
+// encodeAlike reports whether two resources would be stored alike. The stored bytes cannot tell that, because those of
+// an earlier release may have fields that no longer exist.
+func encodeAlike(a, b resource.Object) bool {
+	first, errA := resource.Encode(a)
+	second, errB := resource.Encode(b)
+	return errA == nil && errB == nil && bytes.Equal(first, second)
 }
 
 // checkTokenExpiry rejects a new or changed token that would expire after the caller's token. Otherwise a caller could

@@ -7,6 +7,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // What a token may change depends on the change, not on the endpoint alone.
@@ -81,5 +83,25 @@ func TestRightsDependOnTheChange(t *testing.T) {
 				t.Errorf("dry run by %s = %s, want an error with %q", tt.who, got.body, tt.want)
 			}
 		})
+	}
+}
+
+// The CLI of 0.12.0 sends strict=all and the retired fields, which its nodes have also stored.
+func TestWriterMayListNamespaceWithRetiredFields(t *testing.T) {
+	const namespace = `{"name":"a","strictPaths":true,"strictGuards":true}`
+	app := admintest.New(t)
+	stored := state.Op{Key: resource.Key{Kind: "namespace", Name: "a"}, Data: []byte(namespace)}
+	if _, err := app.Store.Propose(t.Context(), stored); err != nil {
+		t.Fatal(err)
+	}
+	s := serveSite(t, app, &adminext.Site{RequireToken: true})
+	s.serveLocally(t).putTokens(t, "writer: write a")
+
+	got := s.send(
+		t, "POST", "/dgate/api/v1/apply?strict=all", `{"operations":[{"kind":"namespace","put":`+namespace+`}]}`,
+		"Authorization", "Bearer "+tokenValue("writer"),
+	)
+	if got.status != http.StatusOK || !strings.Contains(got.body, `"action":"unchanged"`) {
+		t.Errorf("got %d %s, want 200 and the action unchanged", got.status, got.body)
 	}
 }

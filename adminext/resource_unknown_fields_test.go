@@ -62,7 +62,7 @@ func TestUnknownFields(t *testing.T) {
 
 	got := s.send(
 		t, "PUT", "/dgate/api/v1/namespace?strict=true",
-		`{"NAME":"n","strictpaths":true,"version":3,"createdAt":"2020-01-01T00:00:00Z"}`,
+		`{"NAME":"n","denybydefault":true,"strictPaths":true,"version":3,"createdAt":"2020-01-01T00:00:00Z"}`,
 	)
 	if got.status != http.StatusCreated {
 		t.Errorf("strict PUT with names in another case and metadata = %d %s, want 201", got.status, got.body)

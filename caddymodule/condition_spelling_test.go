@@ -194,7 +194,6 @@ func (u *countingUpstream) treatmentOf(t *testing.T, condition string) treatment
 	}
 
 	apply(
-		&resource.Namespace{Name: "default", StrictPaths: true},
 		&resource.Service{Name: "chosen", Namespace: "default", URLs: []string{"http://chosen"}},
 		&resource.Service{Name: "other", Namespace: "default", URLs: []string{"http://other"}},
 		route("chosen", "route.test", "chosen", condition, `[{"cache": {}}, {"caddy": "header X-Match {re.p.0}"}]`),

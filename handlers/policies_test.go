@@ -20,6 +20,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"

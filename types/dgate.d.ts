@@ -17,10 +17,6 @@ declare namespace DGate {
 		tags?: string[];
 		/** Respond with 403 unless a guard has accepted the request or its route is public. */
 		denyByDefault?: boolean;
-		/** Not needed: in a namespace with a guard, no spelling of a path avoids a step. Without a guard, this does the same for steps such as limits. */
-		strictPaths?: boolean;
-		/** Not needed: no step responds before the guards, and no client sends an identity header. */
-		strictGuards?: boolean;
 		/** Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it. */
 		preserveHost?: boolean;
 		/** Set to json to send the gateway's own errors as application/problem+json. Otherwise, Caddy's handle_errors responds. */

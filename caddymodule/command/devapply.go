@@ -232,7 +232,7 @@ func unlistedRemovalsOfKind(
 
 // affectsRequests reports whether a namespace has options that affect how its requests are handled.
 func affectsRequests(ns *resource.Namespace) bool {
-	guards := len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths
+	guards := len(ns.Use) > 0 || ns.DenyByDefault
 	return guards || ns.Errors != "" || ns.PreserveHost != resource.ToggleUnset
 }
 

@@ -144,7 +144,7 @@ func TestNginxOtherSpellings(t *testing.T) {
 
 	wantServed()
 
-	// strictPaths adds readings, which must not cost any path its own requests.
+	// The safe defaults must not cost any path its own requests.
 	f.put("Middleware", "edge/settings", "spec: {gateway: {safeDefaults: true}, use: [ip: {allow: 127.0.0.0/8}]}")
 	f.gateway("edge/main", "listeners: ["+httpListener+"], "+withSettings)
 	f.sync()

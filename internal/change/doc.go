@@ -45,6 +45,7 @@
 //   - loaderrors: which resources the errors of a load name
 //   - loader: which edits a start or reload applies, so that it undoes no command and no newer files
 //   - listing: the stored record of the contents that a resource has had in files
+//   - olddata: recognizing a namespace in the listings of old releases
 //   - loadproject: whether a node's version of a project is new enough to delete what it no longer lists
 //   - project: which unlisted members of a project are deleted, and which stay because they are needed
 //   - loadbatches: files that are too large for one transaction

@@ -108,7 +108,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 
 	deployed := v.earlier[len(v.earlier)-1] // the version before the first manual change
 	rotatesCredential := v.hasNewCredentialValue(kind)
-	for _, f := range kind.OfferedFields() {
+	for _, f := range kind.Fields {
 		changesWithRotation := isCredentialValue(f) || f.Name == "expiresAt"
 		if v.next[f.Name] == v.current[f.Name] || (rotatesCredential && changesWithRotation) {
 			continue

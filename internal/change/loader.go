@@ -280,7 +280,7 @@ func (l *loader) readItem(listed Listed, moduleHashes map[resource.Key]hashedMod
 	if cached, ok := moduleHashes[listed.Object.Key()]; ok {
 		item.digest = cached.digest
 		item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash
-	} else if item.digest, item.secretDigest, err = revisionDigests(listed.Object); err != nil {
+	} else if item.digest, item.secretDigest, err = l.recordedDigests(listed.Object); err != nil {
 		return resourceDecision{}, err
 	}
 	if !item.matchesStored { // not known to match, so compare in full
@@ -331,7 +331,7 @@ func (l *loader) decideAndRecord(
 	name string,
 ) (apply bool, err error) {
 	if item.digest == "" {
-		if item.digest, item.secretDigest, err = revisionDigests(item.Object); err != nil {
+		if item.digest, item.secretDigest, err = l.recordedDigests(item.Object); err != nil {
 			return false, err
 		}
 	}

@@ -258,7 +258,7 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 		return nil
 	}
 
-	publicDigest, _, err := revisionDigests(obj)
+	publicDigest, _, err := l.recordedDigests(obj)
 	matchesARevision := slices.ContainsFunc(list.Revisions, func(r revision) bool { return r.Digest == publicDigest })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {

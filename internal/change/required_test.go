@@ -38,8 +38,8 @@ func TestLoadMeetsRequirements(t *testing.T) {
 				if err != nil {
 					t.Fatalf("reading the namespace after %q: %v", step, err)
 				}
-				if want := words[3] == "safe"; got.StrictGuards != want {
-					t.Fatalf("namespace after %q = %+v, want strictGuards %t", step, got, want)
+				if want := words[3] == "safe"; got.DenyByDefault != want {
+					t.Fatalf("namespace after %q = %+v, want denyByDefault %t", step, got, want)
 				}
 			}
 		})

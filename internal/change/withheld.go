@@ -142,7 +142,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 // for a deletion that files cannot make.
 func (l *loader) digestsOfChange(change Change) (public, secret string, err error) {
 	if change.Object != nil {
-		return revisionDigests(change.Object)
+		return l.recordedDigests(change.Object)
 	}
 	public, err = l.removalDigest(change.Key)
 	return public, "", err

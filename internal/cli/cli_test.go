@@ -614,7 +614,7 @@ func TestHelp(t *testing.T) {
 			if got.Code != 0 || got.Stderr != "" {
 				t.Errorf("%s = %+v, want exit code 0 and nothing on stderr", line, got)
 			}
-			for _, f := range kind.OfferedFields() {
+			for _, f := range kind.Fields {
 				if !strings.Contains(got.Stdout, "\n  "+f.Name+" ") || !strings.Contains(got.Stdout, f.Help) {
 					t.Errorf("%s does not describe %s", line, f.Name)
 				}

@@ -60,7 +60,7 @@ func completeFieldNames(kind *resource.Kind, allowed []string) cobra.CompletionF
 		}
 
 		var completions []cobra.Completion
-		for _, f := range kind.OfferedFields() {
+		for _, f := range kind.Fields {
 			given := slices.ContainsFunc(pairs, func(p keyValuePair) bool { return p.key == f.Name })
 			if given || !slices.Contains(allowed, f.Name) {
 				continue

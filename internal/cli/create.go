@@ -86,7 +86,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 // nil. The server keeps a suspension by itself.
 func (in *input) checkClearsNothing(existing json.RawMessage) error {
 	var cleared []string
-	for _, f := range in.kind.OfferedFields() {
+	for _, f := range in.kind.Fields {
 		isKept := f.Name == "suspended" || slices.Contains(in.kind.KeyFields(), f.Name)
 		if !isKept && in.fieldValues[f.Name] == nil && gjson.GetBytes(existing, f.Name).Exists() {
 			cleared = append(cleared, f.Name)

@@ -41,7 +41,7 @@ func TestCreateOnTerminal(t *testing.T) {
 		}
 		got := sh.run(t, "namespace get shop").Stdout
 		if !strings.Contains(got, tt.stored) ||
-			strings.Contains(got, "strictPaths") != strings.Contains(tt.args, "safe") {
+			strings.Contains(got, "preserveHost") != strings.Contains(tt.args, "safe") {
 			t.Errorf("%+v stores:\n%s", tt, got)
 		}
 	}

@@ -20,9 +20,7 @@ func TestSafeDefaultsAreFrozen(t *testing.T) {
 	for _, field := range []string{"name", "version", "createdAt", "updatedAt"} {
 		delete(got, field)
 	}
-	want := map[string]any{
-		"denyByDefault": true, "strictGuards": true, "strictPaths": true, "preserveHost": true, "errors": "json",
-	}
+	want := map[string]any{"denyByDefault": true, "preserveHost": true, "errors": "json"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("settings (-want +got):\n%s", diff)
 	}
@@ -35,7 +33,7 @@ func TestSetSafeDefaultsKeepsOtherFields(t *testing.T) {
 		t.Errorf("a dry run has stored %s", got)
 	}
 
-	sh.mustRun(t, "namespace set shop --safe-defaults strictPaths=false")
+	sh.mustRun(t, "namespace set shop --safe-defaults preserveHost=false")
 
 	got := sh.run(t, "namespace get shop").Stdout
 	if !strings.Contains(got, "denyByDefault") {
@@ -44,8 +42,8 @@ func TestSetSafeDefaultsKeepsOtherFields(t *testing.T) {
 	if !strings.Contains(got, `"eu"`) {
 		t.Errorf("after --safe-defaults the namespace is %s, want it to keep the tag eu", got)
 	}
-	if strings.Contains(got, "strictPaths") {
-		t.Errorf("after --safe-defaults strictPaths=false the namespace is %s, want no strictPaths", got)
+	if !strings.Contains(got, `"preserveHost": false`) {
+		t.Errorf("after --safe-defaults preserveHost=false the namespace is %s, want that value", got)
 	}
 }
 

@@ -86,7 +86,7 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 	b.WriteString("Fields:\n")
 	const minWidth, tabWidth, padding, noFlags = 0, 0, 2, 0
 	table := tabwriter.NewWriter(&b, minWidth, tabWidth, padding, ' ', noFlags)
-	for _, f := range kind.OfferedFields() {
+	for _, f := range kind.Fields {
 		if !slices.Contains(allowed, f.Name) {
 			continue
 		}

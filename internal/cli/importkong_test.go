@@ -35,7 +35,7 @@ func TestImportKong(t *testing.T) {
 		{"namespace get shop", 1, "not found"},
 		{"import FILES/kong.yml -n shop", 0, "imported"},
 		{"namespace get shop", 0, `"errors": "json"`},
-		{"namespace set shop strictPaths=false tags=mine", 0, "mine"},
+		{"namespace set shop tags=mine", 0, "mine"},
 		{"import FILES/kong.yml -n shop", 0, "nothing to change"},
 		{"namespace get shop", 0, "mine"},
 		{"import FILES/kong.yml -n shop --dir FILES/out", 0, "wrote 4 resources"},

@@ -57,9 +57,8 @@ func TestImportOpenAPI(t *testing.T) {
 	}
 
 	sh.mustRun(t, "import FILES/api.yaml -n new")
-	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) ||
-		!strings.Contains(got, `"strictPaths"`) {
-		t.Errorf("the import created the namespace %s, want errors and strictPaths set", got)
+	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) {
+		t.Errorf("the import created the namespace %s, want errors set", got)
 	}
 
 	sh.stdin = "{openapi: 3.1.0, paths: {/a: {get: {}}, /b*c: {get: {}}}}"

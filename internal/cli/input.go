@@ -64,6 +64,10 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed 
 	in := &input{kind: kind, fieldValues: map[string]json.RawMessage{}, pairs: pairs}
 	var unknownKeys []string
 	for _, p := range pairs {
+		if kind.HasRetiredField(p.key) {
+			continue
+		}
+
 		field, ok := kind.FieldByName(p.key)
 		if !ok || !slices.Contains(allowed, field.Name) {
 			unknownKeys = append(unknownKeys, p.key)
@@ -82,9 +86,8 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed 
 	}
 
 	if len(unknownKeys) > 0 {
-		offered := slices.DeleteFunc(slices.Clone(allowed), in.kind.HasRetiredField)
 		return nil, fmt.Errorf(
-			"input error: unused keys found - %s%s", strings.Join(unknownKeys, ", "), suggestKey(unknownKeys, offered),
+			"input error: unused keys found - %s%s", strings.Join(unknownKeys, ", "), suggestKey(unknownKeys, allowed),
 		)
 	}
 

@@ -13,8 +13,7 @@ import (
 const (
 	editionLine  = "edition: 2027\n"
 	shopRoute    = "project: shop\nroutes: [{name: shop, paths: [/shop], public: true}]\n"
-	fiveSettings = "namespaces:\n" +
-		"- {denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json}\n"
+	safeSettings = "namespaces: [{denyByDefault: true, preserveHost: true, errors: json}]\n"
 )
 
 // safeNamespace returns a stored namespace, which must have the safe defaults.
@@ -34,7 +33,7 @@ func (sh *shell) safeNamespace(t *testing.T, name string) *resource.Namespace {
 
 func TestRequiredNamespaceStaysSafe(t *testing.T) {
 	for _, namespace := range []string{"default", "staging"} {
-		for _, versions := range [][]string{{editionLine, ""}, {fiveSettings, editionLine, ""}} {
+		for _, versions := range [][]string{{editionLine, ""}, {safeSettings, editionLine, ""}} {
 			sh, flags := newShell(t, nil), "--prune -n "+namespace
 			for _, version := range versions {
 				sh.applyText(t, version+shopRoute, flags, 0)

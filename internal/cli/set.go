@@ -149,7 +149,7 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 	}
 
 	var changes []string
-	for _, f := range kind.OfferedFields() {
+	for _, f := range kind.Fields {
 		old := oldFields[f.Name]
 		switch {
 		case bytes.Equal(old, newFields[f.Name]): // unchanged

@@ -28,7 +28,6 @@ type field struct {
 	Toggle   bool     `json:"toggle,omitempty"`
 	Quiet    bool     `json:"quiet,omitempty"`
 	Secret   bool     `json:"secret,omitempty"`
-	Retired  bool     `json:"retired,omitempty"`
 	Refers   string   `json:"refers,omitempty"` // the kind of resource that the field names
 }
 
@@ -50,7 +49,6 @@ func registryJSON() ([]byte, error) {
 				Toggle:   f.IsToggle,
 				Quiet:    f.IsLargeOrSecret,
 				Secret:   f.Secret,
-				Retired:  f.Retired,
 				Refers:   referencedKinds[f.Name],
 			})
 		}

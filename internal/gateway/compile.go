@@ -56,7 +56,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	n.scheduled = scheduledOf(objs, prev, bundles)
 	n.cors = corsChain(n.Resource)
 	n.collectIdentity(prev)
-	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
+	n.Router = router.New(n.Routes, prev.Routes, prev.Router)
 	return n, nil
 }
 

@@ -57,7 +57,7 @@ func writeKindSection(b *bytes.Buffer, kind *resource.Kind) {
 	)
 
 	b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
-	for _, f := range kind.OfferedFields() {
+	for _, f := range kind.Fields {
 		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", f.Name, describeType(f.Type), defaultOf(kind, f), tableCell(f.Help))
 	}
 }

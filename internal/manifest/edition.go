@@ -23,9 +23,6 @@ var editions = map[string]map[string][]member{
 			{"denyByDefault", mustMarshalJSON(true)},
 			{"preserveHost", mustMarshalJSON(true)},
 			{"errors", mustMarshalJSON(resource.ErrorsJSON)},
-			// These are retired, but part of what the edition stores: see [resource.SafeNamespace].
-			{"strictPaths", mustMarshalJSON(true)},
-			{"strictGuards", mustMarshalJSON(true)},
 		},
 		"service": {{"requestTimeout", mustMarshalJSON("15m")}, {"retries", mustMarshalJSON(1)}},
 		"module":  {{"edition", mustMarshalJSON(resource.Edition2027)}},

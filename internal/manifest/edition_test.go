@@ -15,7 +15,6 @@ func TestEditionEqualsItsValuesWrittenOut(t *testing.T) {
 	const (
 		service = "services: [{name: s, urls: ['http://s']"
 		module  = "modules: [{name: m, payload: eA=="
-		strict  = ", strictPaths: true, strictGuards: true"
 	)
 
 	read := func(text string) resource.Object {
@@ -33,8 +32,8 @@ func TestEditionEqualsItsValuesWrittenOut(t *testing.T) {
 		module:                                      ", edition: 2027",
 		module + ", edition: 2026":                  "",
 		"routes: [{name: r, paths: [/]":             "",
-		"namespaces: [{name: n":                     strict + ", denyByDefault: true, preserveHost: true, errors: json",
-		"namespaces: [{denyByDefault: false, preserveHost: false, errors: null": strict,
+		"namespaces: [{name: n":                     ", denyByDefault: true, preserveHost: true, errors: json",
+		"namespaces: [{denyByDefault: false, preserveHost: false, errors: null": "",
 	} {
 		want := read(written + added + "}]")
 		for _, form := range []string{"edition: 2027\nLIST", "LIST\nedition: '2027'", "LIST\n---\nedition: 2027"} {
@@ -108,7 +107,7 @@ func TestListedNamespaceWarnsOnlyIfEditionChangesOthers(t *testing.T) {
 	unset := &resource.Namespace{Name: "default"}
 	hostOff := resource.SafeNamespace("default")
 	hostOff.PreserveHost = resource.ToggleOff
-	const allButErrors = "denyByDefault: true, strictPaths: true, strictGuards: false, preserveHost: null"
+	const allButErrors = "denyByDefault: true, preserveHost: null"
 
 	for name, tt := range map[string]struct {
 		written string

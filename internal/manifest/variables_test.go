@@ -177,7 +177,7 @@ func TestGuardsOfMovedPublicRoutes(t *testing.T) {
 		{serviceSteps: "key-auth: {}", lost: settings},
 	} {
 		files, err := readWithVariables("staging", fmt.Sprintf(`
-namespaces: [{name: default, denyByDefault: true, strictPaths: true, use: [%s]}]
+namespaces: [{name: default, denyByDefault: true, use: [%s]}]
 services: [{name: s, urls: [http://s.test], use: [%s]}]
 routes: [{name: r, paths: [/*], service: s, public: true, use: [%s]}, %s]
 `, c.namespaceSteps, c.serviceSteps, c.routeSteps, c.otherRoute))

@@ -98,7 +98,7 @@ func unknownFieldHint(kind *Kind, name string, mode Mode) string {
 	}
 
 	var names []string
-	for _, f := range kind.OfferedFields() {
+	for _, f := range kind.Fields {
 		names = append(names, f.Name)
 		// In a resource file, a field such as payload can also be given as a path, in payloadFile.
 		if mode == StrictInFile && f.Type == "bytes" && name != f.Name+"File" {

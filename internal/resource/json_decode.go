@@ -85,7 +85,7 @@ func (d *objectDecoder) decodeMember(m member) error {
 
 	field := d.kind.findField(m.name, d.mode)
 	if field == nil {
-		if d.mode == Lenient || isMetadataField(m.name) {
+		if d.mode == Lenient || isMetadataField(m.name) || d.kind.HasRetiredField(m.name) {
 			return nil
 		}
 		d.hasUnknown = true
@@ -323,6 +323,12 @@ func (k *Kind) FieldByName(name string) (*Field, bool) {
 // back.
 func isMetadataField(name string) bool {
 	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version", PreserveHostMarker}, name)
+}
+
+// HasRetiredField reports whether name is a field that the kind no longer has. Input may have it, because the exports
+// and programs of 0.12.0 write it. It has no effect, and is not stored.
+func (k *Kind) HasRetiredField(name string) bool {
+	return k.Name == "namespace" && (name == "strictPaths" || name == "strictGuards")
 }
 
 // aliasNote ends the message for a repeated field, by naming its first spelling if that was different.

@@ -11,7 +11,7 @@ import (
 // IgnoredFields returns the members of a JSON object that [Decode] ignores in [Lenient] mode.
 func (k *Kind) IgnoredFields(data []byte) []string {
 	return slices.DeleteFunc(MemberNames(data), func(name string) bool {
-		return isMetadataField(name) || k.findField(name, Lenient) != nil
+		return isMetadataField(name) || k.HasRetiredField(name) || k.findField(name, Lenient) != nil
 	})
 }
 

@@ -190,8 +190,6 @@ type Field struct {
 	IsLargeOrSecret bool
 	// Secret fields are encrypted at rest, and shown as [Redacted] in responses. They also have IsLargeOrSecret set.
 	Secret bool
-	// Retired fields are accepted and stored, but no help, form or message offers them.
-	Retired bool
 	// Level is like [Kind.Level], for a resource that sets the field.
 	Level int
 
@@ -258,17 +256,6 @@ func newKinds(definitions ...Kind) []*Kind {
 	return all
 }
 
-// OfferedFields returns the fields that are not retired.
-func (k *Kind) OfferedFields() []Field {
-	return slices.DeleteFunc(slices.Clone(k.Fields), func(f Field) bool { return f.Retired })
-}
-
-// HasRetiredField reports whether the kind has a field of that name, and it is retired.
-func (k *Kind) HasRetiredField(name string) bool {
-	f, ok := k.FieldByName(name)
-	return ok && f.Retired
-}
-
 // fieldsFromStructTags returns the fields of a resource's struct, as the tags json (name), dgate (options), label and
 // help describe them. It panics if an option is invalid.
 func fieldsFromStructTags(t reflect.Type) []Field {
@@ -309,8 +296,6 @@ func (f *Field) applyTagOption(option string) error {
 	case "secret":
 		f.IsLargeOrSecret = true
 		f.Secret = true
-	case "retired":
-		f.Retired = true
 	case "default":
 		f.Default = value
 	case "choices":

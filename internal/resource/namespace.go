@@ -30,8 +30,6 @@ type Namespace struct {
 	Name          string          `json:"name" dgate:"required" help:"Name of the namespace."`
 	Tags          []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	DenyByDefault bool            `json:"denyByDefault,omitempty" help:"Respond with 403 unless a guard has accepted the request or its route is public."`
-	StrictPaths   bool            `json:"strictPaths,omitempty" dgate:"retired" help:"Not needed: in a namespace with a guard, no spelling of a path avoids a step. Without a guard, this does the same for steps such as limits."`
-	StrictGuards  bool            `json:"strictGuards,omitempty" dgate:"retired" help:"Not needed: no step responds before the guards, and no client sends an identity header."`
 	PreserveHost  Toggle          `json:"preserveHost,omitzero" help:"Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it."`
 	Errors        string          `json:"errors,omitempty" dgate:"choices=json" label:"Error format" help:"Set to json to send the gateway's own errors as application/problem+json. Otherwise, Caddy's handle_errors responds."`
 	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`

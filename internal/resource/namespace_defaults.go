@@ -7,20 +7,17 @@ import "reflect"
 // definition with the resource files of init, the examples, the packages and the chart.
 //
 // Scripts rely on exactly these settings through the flag --safe-defaults, so a further setting needs another flag.
-// The retired ones are among them, because older nodes of a cluster protect requests only if they are stored.
 func SafeNamespace(name string) *Namespace {
 	return &Namespace{
 		Name:          name,
 		DenyByDefault: true,
-		StrictPaths:   true,
-		StrictGuards:  true,
 		PreserveHost:  ToggleOn,
 		Errors:        ErrorsJSON,
 	}
 }
 
 // IsAsInstalled reports whether obj is the namespace default with nothing but the safe defaults, as a Linux package
-// installs it. Retired settings do not count, because an upgrade keeps the file of the first installation.
+// installs it.
 func IsAsInstalled(obj Object) bool {
 	n, ok := obj.(*Namespace)
 	if !ok {
@@ -28,8 +25,6 @@ func IsAsInstalled(obj Object) bool {
 	}
 
 	safe := SafeNamespace(DefaultNamespace)
-	safe.StrictPaths = n.StrictPaths
-	safe.StrictGuards = n.StrictGuards
 	safe.Meta = n.Meta
 	return reflect.DeepEqual(n, safe)
 }

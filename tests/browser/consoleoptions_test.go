@@ -127,7 +127,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	want(
 		t,
 		get(t, c, "namespace/fair"),
-		`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
+		`"denyByDefault":true,"preserveHost":true,"errors":"json"`,
 	)
 
 	p.show("#/module/+/fair")

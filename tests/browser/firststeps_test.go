@@ -76,7 +76,7 @@ func TestFirstSteps(t *testing.T) {
 		want(
 			t,
 			get(t, c, "namespace/default"),
-			`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
+			`"denyByDefault":true,"preserveHost":true,"errors":"json"`,
 		)
 
 		want(t, get(t, c, "service/default/api"), `"requestTimeout":900000000000`)

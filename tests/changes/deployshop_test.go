@@ -27,7 +27,7 @@ import (
 const shopFiles = `== shop.yaml
 project: shop
 # The gateway of the shop.
-namespaces: [{denyByDefault: true, strictPaths: true, strictGuards: true, errors: json, use: []}]
+namespaces: [{denyByDefault: true, errors: json, use: []}]
 domains: [{name: shop, patterns: [$NS.test], tls: "off"}]
 secrets:
   - {name: pay, literal: true, data: pay-first-credential}

@@ -122,9 +122,6 @@ func TestChartProject(t *testing.T) {
 		if strings.Contains(stored, "denyByDefault") != wantDefaults {
 			t.Fatalf("after %s, the namespace is %s", step, stored)
 		}
-		if strings.Contains(stored, "strictGuards") != wantDefaults { // older pods need it during a rollout
-			t.Errorf("after %s, the namespace is %s, want strictGuards %t", step, stored, wantDefaults)
-		}
 	}
 
 	deploy("an installation as by an older chart", false, "project=false")
@@ -136,7 +133,6 @@ func TestChartProject(t *testing.T) {
 	k.awaitEmptyList("persistentvolumeclaims")
 	deploy("a new installation", true)
 	deploy("its upgrade", true)
-	deploy("an upgrade with a retired value", true, "strictGuards=false")
 
 	rendered, err := run("helm", "template", "dgate", chart)
 	check(t, err)

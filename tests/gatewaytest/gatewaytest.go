@@ -70,9 +70,8 @@ func init() {
 
 // ParseChanges reads changes between semicolons: "route ns/name GET,PUT /a,/b step…", "service s step…",
 // "namespace n step…", "domain ns/name pattern…", "module m hook" and "-kind name". A step is a policy or JSON;
-// ">s" sets the service, "+m" the entry module, "strip" stripPath, "strict" strictPaths, "deny" denyByDefault,
-// "guards" strictGuards, "literal" literalPaths and "public" public; "@a,b" sets the hosts, "?c" the condition, and
-// "=/x" the rewrite of a route.
+// ">s" sets the service, "+m" the entry module, "strip" stripPath, "deny" denyByDefault, "literal" literalPaths and
+// "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a route.
 func ParseChanges(text string) (changes []change.Change) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
 		words := strings.Fields(line)
@@ -106,7 +105,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				route.StripPath = true
 			case arg == "public":
 				route.Public = true
-			case !slices.Contains([]string{"strict", "deny", "literal", "guards"}, arg):
+			case !slices.Contains([]string{"deny", "literal"}, arg):
 				steps = append(steps, `{"`+arg+`":{}}`)
 			}
 		}
@@ -129,8 +128,6 @@ func ParseChanges(text string) (changes []change.Change) {
 			c.Object = &resource.Namespace{
 				Name:          name,
 				Use:           route.Use,
-				StrictPaths:   slices.Contains(args, "strict"),
-				StrictGuards:  slices.Contains(args, "guards"),
 				DenyByDefault: slices.Contains(args, "deny"),
 			}
 

@@ -21,7 +21,6 @@ type config struct {
 }
 
 type namespace struct {
-	strict     bool
 	jsonErrors bool
 	use        []step
 	routes     []route
@@ -84,7 +83,7 @@ var (
 
 // mayCheckSpellings reports whether the gateway may take /Admin/ for /admin, as it does if any step can reject.
 func (n *namespace) mayCheckSpellings() bool {
-	return n.strict || slices.ContainsFunc(n.routes, func(r route) bool { return r.module || len(n.chain(&r)) > 0 })
+	return slices.ContainsFunc(n.routes, func(r route) bool { return r.module || len(n.chain(&r)) > 0 })
 }
 
 func (r route) serves(method string) bool {
@@ -177,9 +176,7 @@ func (n *namespace) put(r route) {
 func (c config) clone() config {
 	out := config{namespaces: map[string]*namespace{}, hosts: maps.Clone(c.hosts), subdomains: c.subdomains}
 	for name, n := range c.namespaces {
-		out.namespaces[name] = &namespace{
-			n.strict, n.jsonErrors, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion,
-		}
+		out.namespaces[name] = &namespace{n.jsonErrors, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion}
 		for i := range n.routes {
 			r := &out.namespaces[name].routes[i]
 			r.use, r.serviceUse = slices.Clone(r.use), slices.Clone(r.serviceUse)
@@ -192,7 +189,6 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 	c := config{namespaces: map[string]*namespace{}, hosts: map[string]string{}}
 	for i, name := range namespaceNames {
 		n := &namespace{
-			strict:     rapid.Bool().Draw(t, "strictPaths"),
 			jsonErrors: rapid.Bool().Draw(t, "errors"),
 			use:        g.steps(t, 0, 1, 2),
 			keyVersion: keyVersion,
@@ -247,7 +243,7 @@ func (g generator) edit(t *rapid.T, c config) {
 	list := pick(t, "list", &n.use, &n.routes[i].use, &n.routes[i].use, &n.routes[i].serviceUse)
 	kind := pick(
 		t, "edit", "put route", "delete route", "move route", "change hosts", "change route condition", "toggle module",
-		"toggle strictPaths", "move host", "revoke keys",
+		"move host", "revoke keys",
 		"insert step", "delete step", "replace options", "replace condition", "reorder steps", "move step",
 	)
 	if len(*list) == 0 && (strings.HasSuffix(kind, "step") || strings.HasPrefix(kind, "replace")) {
@@ -273,8 +269,6 @@ func (g generator) edit(t *rapid.T, c config) {
 
 	case "toggle module":
 		n.routes[i].module = !r.module
-	case "toggle strictPaths":
-		n.strict = !n.strict
 	case "move host":
 		c.hosts[pick(t, "host", hostNames...)] = pick(t, "namespace", namespaceNames...)
 	case "revoke keys":
@@ -319,7 +313,9 @@ func (c config) resources(upstreams map[string]string) map[resourceID]string {
 	}
 	for name, n := range c.namespaces {
 		add(resourceID{"namespace", "", name}, object{
-			"strictPaths": n.strict, "errors": map[bool]string{true: "json"}[n.jsonErrors], "use": n.use,
+			"strictPaths": true, // it is ignored, but makes 0.12.0 check the same spellings in TestSameAsRelease
+
+			"errors": map[bool]string{true: "json"}[n.jsonErrors], "use": n.use,
 		})
 		for consumer := range plans {
 			add(resourceID{"key", name, consumer}, object{

@@ -178,10 +178,10 @@ func (r siteRoute) neverMatches() bool {
 
 // site is the configuration of a namespace whose routes all lead to one upstream.
 type site struct {
-	upstream                   pageServer
-	strict, deny, fallsThrough bool
-	use, serviceUse            []siteStep // the latter of the service "shared"
-	routes                     []siteRoute
+	upstream           pageServer
+	deny, fallsThrough bool
+	use, serviceUse    []siteStep // the latter of the service "shared"
+	routes             []siteRoute
 }
 
 type dice struct{ *rand.Rand }
@@ -258,7 +258,7 @@ func (g siteGenerator) withTenants(r siteRoute) siteRoute {
 
 func (g siteGenerator) site(upstream pageServer, canDeny bool) site {
 	s := site{
-		upstream: upstream, strict: g.oneIn(4) || upstream.loose, deny: g.oneIn(4) && canDeny, fallsThrough: g.oneIn(4),
+		upstream: upstream, deny: g.oneIn(4) && canDeny, fallsThrough: g.oneIn(4),
 		use: g.steps(0, 0, 0, 1), serviceUse: g.steps(1, 1, 2),
 	}
 	if g.oneIn(2) {
@@ -414,7 +414,7 @@ func (s site) resources(tag string) map[resourceID]string {
 
 	urls := []string{"http://" + s.upstream.addr}
 	add("namespace", "default", object{
-		"tags": []string{tag}, "strictPaths": s.strict, "denyByDefault": s.deny, "use": use(s.use),
+		"tags": []string{tag}, "denyByDefault": s.deny, "use": use(s.use),
 	})
 	add("service", "app", object{"urls": urls})
 	add("service", "shared", object{"urls": urls, "use": use(s.serviceUse)})

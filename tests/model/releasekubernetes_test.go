@@ -27,7 +27,7 @@ func (results transcript) record(t *testing.T, b build, name string, cmd *exec.C
 var chartValues = map[string]string{
 	"default":    "",
 	"options":    "-f ../deploy/testdata/values.yaml",
-	"safe":       "--set project=true,strictGuards=true,https.enabled=true",
+	"safe":       "--set project=true,https.enabled=true",
 	"edges":      "--set replicas=5,edges.maxReplicas=4",
 	"controller": "--set controller.enabled=true",
 	"node-port":  "--set controller.enabled=true,controller.serviceType=NodePort,controller.ports=2,edges.maxReplicas=2",

@@ -110,7 +110,7 @@ type request struct {
 // spelling is a way to write a path, such that some upstreams take it for the canonical one.
 type spelling struct {
 	spell func(path string) string // nil for the canonical spelling
-	loose bool                     // it counts as the same path only beside a guard
+	loose bool                     // it counts as the same path only beside a step that can reject
 }
 
 func inLastSegment(replacement string) func(string) string {

@@ -109,7 +109,7 @@ func TestStrictGuardsModel(t *testing.T) {
 		}
 
 		s.admin(t, http.MethodPost, "/apply", toJSON(object{"operations": []object{
-			{"kind": "namespace", "put": object{"name": "default", "strictGuards": true, "use": uses[0]}},
+			{"kind": "namespace", "put": object{"name": "default", "use": uses[0]}},
 			{"kind": "service", "put": object{"name": "second", "namespace": "default", "urls": urls, "use": uses[2]}},
 			{"kind": "route", "put": object{
 				"name": "case", "namespace": "default", "paths": []string{"/case/*"}, "service": "second",

@@ -37,7 +37,7 @@ export const requestHandler = () => new Response(getSecret("x"));`
 // collection and consumer base.
 var crossedKinds = map[string]crossedKind{
 	"namespace": {
-		fields: `{"tags": ["a"], "preserveHost": true, "strictPaths": true, "strictGuards": true, "denyByDefault": true, "errors": "json", "use": [{"cors": {"origins": "*"}}]}`,
+		fields: `{"tags": ["a"], "preserveHost": true, "denyByDefault": true, "errors": "json", "use": [{"cors": {"origins": "*"}}]}`,
 	},
 	"service": {
 		fields: `{"urls": ["https://localhost:1"], "retries": 2, "retryTimeout": "1s", "connectTimeout": "2s", "requestTimeout": "3s", "tlsSkipVerify": true,

@@ -16,7 +16,7 @@ func TestDirectoryWithoutSlash(t *testing.T) {
 		t,
 		harness.Replace(fixture.Caddyfile, "\tdgate\n}", "handle_path /outer/* {\ndgate\n}\ndgate\n}"),
 	)
-	if err := fixture.PutServed(g.Caddy, "namespace/default", `{"strictPaths": true, "errors": "json"}`); err != nil {
+	if err := fixture.PutServed(g.Caddy, "namespace/default", `{"errors": "json"}`); err != nil {
 		t.Fatal(err)
 	}
 

@@ -131,10 +131,7 @@ func (g *gateway) useLastValid(edited *object.Middleware) bool {
 
 // namespaceResource returns the Gateway's DGate namespace, with steps for all its routes.
 func (g *gateway) namespaceResource(steps []fields, tags ...string) *Resource {
-	safe := g.settings.SafeDefaults
-	body := fields{
-		"denyByDefault": safe, "strictGuards": safe, "strictPaths": safe, "preserveHost": true, "errors": "json",
-	}
+	body := fields{"denyByDefault": g.settings.SafeDefaults, "preserveHost": true, "errors": "json"}
 	if len(steps) > 0 {
 		body["use"] = steps
 	}

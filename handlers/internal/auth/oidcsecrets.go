@@ -9,7 +9,6 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 

@@ -69,8 +69,7 @@ func (sp *Spellings) Evasions(host, sent string) []Evasion {
 	numLoose := len(others)
 
 	if urlpath.HasAmbiguousSegments(resolved) {
-		const dropParams = true
-		readings, _ := urlpath.Readings(resolved, dropParams) // the router rejects a path with too many
+		readings, _ := urlpath.Readings(resolved) // the router rejects a path with too many
 		for _, reading := range readings {
 			others = sp.appendLooseSpellings(append(others, reading), reading)
 		}

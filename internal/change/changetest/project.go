@@ -3,6 +3,7 @@ package changetest
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -35,7 +36,7 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 	}
 	for nsIndex, ns := range append(randomNames(), resource.DefaultNamespace) {
 		if ns != resource.DefaultNamespace || rnd.IntN(2) == 0 {
-			add("namespace", "", `{"name":%q,"strictPaths":%t}`, ns, rnd.IntN(2) == 0)
+			add("namespace", "", `{"name":%q,"preserveHost":%t}`, ns, rnd.IntN(2) == 0)
 		}
 
 		routeNumbers := rnd.Perm(3)
@@ -95,6 +96,9 @@ func Outsiders() []resource.Object {
 	}
 }
 
+// baselineMember matches the [resource.Baseline] that the store adds to a document from files.
+var baselineMember = regexp.MustCompile(`,"baseline":\{[^}]*\}`)
+
 // Contents returns all resources with their projects, but without versions and the values of secrets.
 func Contents(tb testing.TB, db *state.DB) map[resource.Key]string {
 	tb.Helper()
@@ -105,7 +109,7 @@ func Contents(tb testing.TB, db *state.DB) map[resource.Key]string {
 				if err != nil {
 					return err
 				}
-				all[rec.Key] = string(rec.Data)
+				all[rec.Key] = baselineMember.ReplaceAllString(string(rec.Data), "")
 				if kind.Name == "secret" {
 					all[rec.Key] = resource.ProjectOf(rec.Data)
 				}

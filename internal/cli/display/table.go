@@ -64,7 +64,7 @@ func resourceColumns(kind *resource.Kind, rows []map[string]json.RawMessage) []*
 	for i := range kind.Fields {
 		f := &kind.Fields[i]
 		// Large and secret fields get no column, except those that hold JSON. Key fields have one already.
-		if (f.IsLargeOrSecret && f.Type != "json") || f.Retired || slices.Contains(keys, f.Name) {
+		if (f.IsLargeOrSecret && f.Type != "json") || slices.Contains(keys, f.Name) {
 			continue
 		}
 		isWorthShowing := func(row map[string]json.RawMessage) bool { return deservesColumn(f, row[f.Name]) }

@@ -320,10 +320,8 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 		}
 
 		ns.DenyByDefault = existing.DenyByDefault
-		ns.StrictPaths = existing.StrictPaths
 		ns.Errors = existing.Errors
 		ns.PreserveHost = existing.PreserveHost
-		ns.StrictGuards = existing.StrictGuards
 	}
 	return nil
 }

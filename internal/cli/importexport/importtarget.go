@@ -20,10 +20,9 @@ type importTarget struct {
 	stored    []resource.Object
 }
 
-// newNamespace returns the namespace that an import creates. StrictPaths keeps other spellings of a path from avoiding
-// the imported validation and limits, even if no route has a guard.
+// newNamespace returns the namespace that an import creates.
 func newNamespace(name string) *resource.Namespace {
-	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
+	return &resource.Namespace{Name: name, Errors: resource.ErrorsJSON}
 }
 
 // readTargetNamespace reads the named namespace from the server, together with its resources of the given kinds. If the

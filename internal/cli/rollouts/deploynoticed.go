@@ -19,7 +19,6 @@ var harmlessFields = []string{
 	"connectTimeout", "requestTimeout", "totalTimeout", "retries", "retryTimeout", "retryOn", "limits", "schedule",
 	"discoveryMaxAge", "http2Window",
 	"hosts", "methods", "when", "public", "denyByDefault", "errors", "ownRedirects", "foreignRedirects",
-	"strictPaths", "strictGuards",
 }
 
 // replayedFields are harmless if the rehearsal shows that upstreams get the same requests as before.

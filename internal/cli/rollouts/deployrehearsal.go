@@ -233,8 +233,6 @@ func onlyAdds(e adminapi.Effect) bool {
 		switch f.Field {
 		case "project":
 			return false
-		case "strictPaths", "strictGuards": // these are retired, so leaving them out needs no test
-			return false
 		case "tags": // a client's tags can decide its access
 			return e.Kind == "consumer" || e.Kind == "key"
 		case "cert", "key":

@@ -328,12 +328,9 @@ func TestExposure(t *testing.T) {
 		"module moved into use":   {checker + a + "+m", a + `{"module":"m"}`, ""},
 		"response module removed": {"module m responseModifier;" + a + "+m", a, ""},
 
-		"domain added":    {tenants, "domain n/d a.example", "GET /a on a.example" + moved},
-		"wildcard domain": {tenants, "domain n/d *.example", "GET /a on x.example" + moved},
-		"domain deleted":  {tenants + ";domain z api.*; domain n/d *.io", "-domain z", "GET /a on api.io" + moved},
-		"retired settings are left out": {
-			"namespace default strict guards; route b * /* >s;" + a + "login >s", "namespace default", "",
-		},
+		"domain added":     {tenants, "domain n/d a.example", "GET /a on a.example" + moved},
+		"wildcard domain":  {tenants, "domain n/d *.example", "GET /a on x.example" + moved},
+		"domain deleted":   {tenants + ";domain z api.*; domain n/d *.io", "-domain z", "GET /a on api.io" + moved},
 		"another spelling": {"route b * /* >s", "route a * /a/* login >s", ""},
 		"exponential patterns": {
 			"route a GET /{x:[ab]*a[ab]{30}} login; route b GET /*", "route a GET /{x:[ab]*[ab]{31}} login",

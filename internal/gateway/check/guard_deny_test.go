@@ -17,7 +17,6 @@ import (
 func TestPlanReportsGuardFindings(t *testing.T) {
 	const (
 		deny    = "namespace default deny|"
-		guards  = "namespace default guards|"
 		marked  = `{"module":"app","guard":true} `
 		a       = "route a GET /a >s "
 		closed  = a + "|" + deny
@@ -151,7 +150,7 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		"login marked as a guard":  {app, a + "address " + marked, "error: no step runs the hook"},
 		"that in a stored route":   {app + ";" + a + marked, "namespace default compress", ""},
 		"login added to a guard": {
-			guards + "module app requestHandler;" + a + marked, app, "error: no step runs the hook",
+			"module app requestHandler;" + a + marked, app, "error: no step runs the hook",
 		},
 
 		"guard after a handler":       {modules, a + `{"module":"respond"} login`, "error: login never runs"},

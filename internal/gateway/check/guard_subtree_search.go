@@ -93,7 +93,7 @@ func (d *namespaceDraft) routerAfter() *router.Router {
 	if d.before == nil {
 		return routerOf(after)
 	}
-	rt := router.New(after, before, d.before.Router, false /* strictPaths */)
+	rt := router.New(after, before, d.before.Router)
 	rt.Methods = slices.Concat(d.before.Router.Methods, rt.Methods) // New has seen only the affected routes
 	return rt
 }

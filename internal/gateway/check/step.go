@@ -239,5 +239,5 @@ func draftRoute(
 
 // routerOf returns a router of some routes, by name.
 func routerOf(routes map[string]*router.Route) *router.Router {
-	return router.New(routes, nil, nil, false /* strictPaths */) // there is no earlier router
+	return router.New(routes, nil, nil) // there is no earlier router
 }

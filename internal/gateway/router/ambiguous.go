@@ -159,7 +159,6 @@ func (s *search) checkPathReadings(
 			)
 		}
 
-		s.isLooseReading = strings.Count(s.pathOverride, ";") < strings.Count(path, ";") // it drops parameters
 		if err := s.checkReading(m, servingEntry, method, s.pathOverride); err != nil {
 			return err
 		}
@@ -205,7 +204,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 		return nil
 	}
 
-	m := Match{Route: unrouted, Path: urlpath.Clean(escaped), strict: s.strictPaths}
+	m := Match{Route: unrouted, Path: urlpath.Clean(escaped)}
 	if m.Path != escaped { // nginx merges slashes first, and would take /a//../admin for /admin instead of /a/admin
 		urlpath.SetEscaped(s.request.URL, m.Path)
 	}
@@ -227,8 +226,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 // checkReading checks one reading of the request. servingEntry is the entry that would serve it, or nil.
 func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.requireMissingSteps(m, servingEntry, method, path)
-	s.isLooseReading = false
-	if err != nil || !s.strictPaths || m.Route.LiteralPaths {
+	if err != nil || m.Route.LiteralPaths {
 		return err
 	}
 	return s.checkLooseSpellings(m, servingEntry, method, path)
@@ -264,7 +262,7 @@ func (s *search) requireSteps(
 		if alreadyRequired || m.Route.Enforces(g) {
 			continue
 		}
-		if s.isExcused(m.Route, servingEntry.Route, g) || s.isHarmlessToSkip(m, servingEntry, g) {
+		if s.isHarmlessToSkip(m, servingEntry, g) {
 			continue
 		}
 
@@ -347,10 +345,10 @@ func (m *Match) mayHaveOtherReadings() bool {
 // readings returns the escaped request paths that an upstream may confuse with this one. The error is a 400 for a path
 // whose readings cannot be listed.
 func (m *Match) readings() ([]string, *httpmsg.StatusError) {
-	readings, complete := urlpath.Readings(m.Path, m.strict)
+	readings, complete := urlpath.Readings(m.Path)
 	if complete && m.strippedLength > 0 { // the upstream sees only the rest, and resolves it against its own root
 		var forwarded []string
-		forwarded, complete = urlpath.Readings(m.rest, m.strict)
+		forwarded, complete = urlpath.Readings(m.rest)
 		for _, rest := range forwarded {
 			readings = append(readings, strings.TrimSuffix(m.Path[:m.strippedLength], "/")+rest)
 		}

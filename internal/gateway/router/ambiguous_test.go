@@ -139,7 +139,7 @@ func TestAmbiguousPaths(t *testing.T) {
 		"identity headers without a guard": {
 			routes: []string{"open * /*", "shop GET /shop/* identify", "cart GET /shop/cart identify"},
 			want: map[string]string{
-				"400": "//shop/x", "open": "/Shop/x", "shop": "HEAD/shop/x /shop//cart",
+				"400": "//shop/x /Shop/x", "shop": "HEAD/shop/x /shop//cart",
 			},
 		},
 		"HEAD on the same pattern": {
@@ -174,7 +174,7 @@ func TestAmbiguousPaths(t *testing.T) {
 				r.LiteralPaths = tt.literal
 			}
 
-			rt := New(routes, nil, nil, false)
+			rt := New(routes, nil, nil)
 			for want, requests := range tt.want {
 				for request := range strings.FieldsSeq(requests) {
 					if got := routeOrStatus(t, rt, request); got != want {
@@ -193,7 +193,7 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 	var before map[string]*Route
 	for _, guard := range []string{"", "key", ""} {
 		routes := guardedRoutes(t, "open * /*", "admin * /admin/* "+guard)
-		n, before = New(routes, before, n, false), routes
+		n, before = New(routes, before, n), routes
 		versions = append(versions, n)
 	}
 
@@ -202,13 +202,13 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 			t.Errorf("version %d: %s, want %s", i, got, want)
 		}
 	}
-	if len(n.guards) > 0 || n.strictPaths {
-		t.Errorf("got the guards %v and strictPaths %t, want neither", n.guards, n.strictPaths)
+	if len(n.guards) > 0 {
+		t.Errorf("got the guards %v, want none", n.guards)
 	}
 }
 
 func TestOrdinaryPathsAllocateNothing(t *testing.T) {
-	rt := New(guardedRoutes(t, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil, nil, false)
+	rt := New(guardedRoutes(t, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil, nil)
 	b := rt.searchForProbe(Probe{}) // the race detector empties pools at random
 	for _, path := range []string{"/", "/Users/AbC/", "/admin/x", "/r/a.b.pdf", "/r/A.b.png"} {
 		if allocs := testing.AllocsPerRun(100, func() {

@@ -25,7 +25,7 @@ type Bypass struct {
 }
 
 // Match returns the match of the request as if it had been sent to the guarded route.
-func (b Bypass) Match() Match { return Match{Route: b.Route, Path: b.Path, strict: true} }
+func (b Bypass) Match() Match { return Match{Route: b.Route, Path: b.Path} }
 
 // RequiresStep reports whether the step of b.Route with the given index is among b.Guards.
 func (b Bypass) RequiresStep(step int) bool { return slices.Contains(b.Guards, b.GuardAt(step)) }
@@ -144,7 +144,7 @@ func (s *search) checkForwardedPath(m *Match, request *forwardedRequest, path st
 		return nil
 	}
 
-	readings, complete := urlpath.Readings(path, true /* dropParams */)
+	readings, complete := urlpath.Readings(path)
 	if !complete {
 		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}

@@ -188,7 +188,7 @@ func TestBypasses(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			rt := New(applicationRoutes(t, tt.routes), nil, nil, false)
+			rt := New(applicationRoutes(t, tt.routes), nil, nil)
 			for request, want := range tt.want {
 				if got := bypassesOf(t, rt, request); got != want {
 					t.Errorf("%s: got %q, want %q", request, got, want)
@@ -215,7 +215,7 @@ func TestBypassesFollowChanges(t *testing.T) {
 	for _, version := range versions {
 		routes := applicationRoutes(t, version.admin)
 		maps.Copy(routes, files)
-		rt = New(routes, before, rt, false)
+		rt = New(routes, before, rt)
 		before = routes
 		routers = append(routers, rt)
 	}
@@ -231,7 +231,7 @@ func TestBypassesFollowChanges(t *testing.T) {
 }
 
 func TestOpenPathsOfGuardedApplicationsAllocateNothing(t *testing.T) {
-	rt := New(applicationRoutes(t, "route admin * /admin/* login; route site * /* @www.io"), nil, nil, false)
+	rt := New(applicationRoutes(t, "route admin * /admin/* login; route site * /* @www.io"), nil, nil)
 	s := rt.searchForProbe(Probe{Host: "www.io"}) // the race detector empties pools at random
 	m := Match{Route: s.lookup("GET", "/about").Route, Path: "/about"}
 	if allocs := testing.AllocsPerRun(100, func() { _ = s.checkBypasses(&m, "GET") }); allocs > 0 {
@@ -251,13 +251,13 @@ func BenchmarkGuardedTenants(b *testing.B) {
 
 	b.Run("all", func(b *testing.B) {
 		for b.Loop() {
-			New(routes, nil, nil, false)
+			New(routes, nil, nil)
 		}
 	})
 	b.Run("one", func(b *testing.B) {
-		rt := New(routes, nil, nil, false)
+		rt := New(routes, nil, nil)
 		for b.Loop() {
-			New(changed, routes, rt, false)
+			New(changed, routes, rt)
 		}
 	})
 }

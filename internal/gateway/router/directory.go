@@ -42,7 +42,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 // resolve the links of an application under forwardPrefix against the wrong directory.
 func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.checkAmbiguity(m, entry, method, path)
-	ambiguous := s.strictPaths && (err != nil || m.Ambiguity != nil)
+	ambiguous := err != nil || m.Ambiguity != nil
 	atBarePrefix := m.Route.Resource.ForwardPrefix && m.StrippedPrefix() == m.Path && isNavigation(s.request)
 	if !ambiguous && !atBarePrefix {
 		return err

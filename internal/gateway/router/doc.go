@@ -11,9 +11,9 @@
 //  1. It finds the route of the path as sent.
 //  2. It resolves the segments "." and "..". If the result belongs to another pattern, the response is 400. Hidden dots,
 //     which only some servers see, as in /a/..%2Fb and /a/..;/b, get 400 wherever they lead, even without any guard.
-//  3. It lists the readings. [urlpath.Readings] merges slashes, and takes %2F and backslashes for slashes. In a
-//     namespace with a guard, ;parameters, letter case and a trailing slash are ignored too. A method is also read in
-//     upper case, and a repeated field that a route's condition tests is read as each of its values.
+//  3. It lists the readings. [urlpath.Readings] merges slashes, and takes %2F and backslashes for slashes. Letter
+//     case, a trailing slash and ;parameters are ignored too. A method is also read in upper case, and a repeated field
+//     that a route's condition tests is read as each of its values.
 //  4. It looks up each reading, to find the entry that would serve it. A step of that entry is missing if it can
 //     reject requests, and the matched route does not have it with the same options ([Route.Enforces]).
 //
@@ -63,7 +63,7 @@
 // Ambiguous paths:
 //   - dots.go: the segments "." and "..", and when literalPaths leaves them as sent
 //   - ambiguous.go: looking up the readings, the limits on their number, and when the response is 400
-//   - loose.go: letter case and a trailing slash, and the namespaces in which they count
+//   - loose.go: letter case and a trailing slash
 //   - guards.go: which steps are guards, and whether one route enforces those of another
 //   - effects.go: modules that a request gains nothing by avoiding
 //   - pathcondition.go: guards whose `when` tests the path

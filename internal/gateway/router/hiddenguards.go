@@ -41,7 +41,7 @@ func (s *search) checkHiddenGuards(m *Match, method, reading string) *httpmsg.St
 	s.repeatedValueNumber = 0
 
 	winner := s.lookup(method, path)
-	if lower := strings.ToLower(path); winner == nil && lower != path && s.strictPaths {
+	if lower := strings.ToLower(path); winner == nil && lower != path {
 		winner = s.lookup(method, lower)
 	}
 	if winner == nil {

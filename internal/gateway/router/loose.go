@@ -13,18 +13,15 @@ import (
 )
 
 // A loose spelling of a path differs in letter case, a trailing slash or ;parameters. Express ignores the first two,
-// and servlet containers the third. Most servers tell them apart, so they are readings only in a namespace that has a
-// guard, denyByDefault or the setting strictPaths.
+// and servlet containers the third. So they are readings, unless the service has literalPaths.
 
 // checkLooseSpellings checks the spellings of one reading that differ in letter case or a trailing slash. servingEntry
 // is what the last lookup has found for that reading.
 func (s *search) checkLooseSpellings(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
-	s.isLooseReading = true
 	err := s.checkLooseMatches(m, servingEntry, method, path)
 	if err == nil && len(s.pathConditions) > 0 {
 		err = s.checkSpellings(m, method, path)
 	}
-	s.isLooseReading = false
 	return err
 }
 
@@ -116,16 +113,4 @@ func (s *search) conditionMayHold(entry *Entry, method, path string) bool {
 func (s *search) matchesFolded(pattern *pathtree.Pattern) bool {
 	folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
 	return s.matchAndCapture(pattern, folded[:len(folded)-1]) || s.matchAndCapture(pattern, folded)
-}
-
-// isExcused reports whether the reading that is being checked may avoid g, a step of other that matched lacks. A guard
-// elsewhere in the namespace is no reason to reject /Docs beside /docs. So a loose spelling may avoid a step that is no
-// guard if it consists of Caddy directives, such as a limit on the body, or belongs to another application.
-func (s *search) isExcused(matched, other *Route, g Guard) bool {
-	if !s.isLooseReading || s.strictPathsSet || g.runsOnCopy || slices.Contains(other.accessChecks, g) {
-		return false
-	}
-	// A module may choose another upstream.
-	goesElsewhere := matched.Destinations != nil && !matched.NeedsParams && !matched.sharesApplication(other)
-	return g.Policy == "caddy" || goesElsewhere
 }

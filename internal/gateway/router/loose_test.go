@@ -23,18 +23,20 @@ func init() {
 func TestWhereLooseSpellingsCount(t *testing.T) {
 	const spellings = "/Docs /docs/ /docs;v=1"
 	tests := map[string]struct {
-		routes      []string
-		strictPaths bool
-		want        map[string]string // result -> requests
+		routes []string
+		want   map[string]string // result -> requests
 	}{
-		"no guard": {
+		"only validation": {
 			routes: []string{"docs * /docs check"},
-			want:   map[string]string{"open": spellings, "400": "//docs"},
+			want:   map[string]string{"400": spellings},
 		},
-		"no guard, but the setting": {
-			routes:      []string{"docs * /docs body"},
-			strictPaths: true,
-			want:        map[string]string{"400": spellings},
+		"only a limit on the body": {
+			routes: []string{"docs * /docs body"},
+			want:   map[string]string{"400": spellings},
+		},
+		"no steps": {
+			routes: []string{"docs * /docs"},
+			want:   map[string]string{"open": spellings + " //docs"},
 		},
 		"a module, which may be a guard": {
 			routes: []string{"docs * /docs module"},
@@ -46,7 +48,7 @@ func TestWhereLooseSpellingsCount(t *testing.T) {
 		},
 		"a limit on the body, and a guard elsewhere": {
 			routes: []string{"docs * /docs body", "admin * /admin key"},
-			want:   map[string]string{"open": spellings, "400": "//docs /Admin"},
+			want:   map[string]string{"400": spellings + " //docs /Admin"},
 		},
 		"no steps, and a guard elsewhere": {
 			routes: []string{"docs * /docs", "upper * /DOCS", "admin * /admin key"},
@@ -56,7 +58,7 @@ func TestWhereLooseSpellingsCount(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			rt := New(guardedRoutes(t, append(tt.routes, "open * /*")...), nil, nil, tt.strictPaths)
+			rt := New(guardedRoutes(t, append(tt.routes, "open * /*")...), nil, nil)
 			for want, requests := range tt.want {
 				for request := range strings.FieldsSeq(requests) {
 					if got := routeOrStatus(t, rt, request); got != want {

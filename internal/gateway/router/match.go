@@ -26,7 +26,6 @@ type Match struct {
 	rewritten      string // the result of the route's rewrite, escaped
 	strippedLength int32  // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
 	wildcard       bool
-	strict         bool // whether loose spellings are checked; see loose.go
 
 	// HasDotSegments reports that Path has dot segments, which only literalPaths allows.
 	HasDotSegments bool
@@ -99,7 +98,7 @@ func (s *search) match(method, path string) (Match, error) {
 		s.lookup(method, path)
 	}
 
-	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.EndsWithWildcard(), strict: s.strictPaths}
+	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.EndsWithWildcard()}
 	if urlpath.HasDotSegments(escaped) {
 		var err error
 		if path, err = s.resolveDots(&m, entry, method, path); err != nil {

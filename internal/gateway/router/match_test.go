@@ -145,5 +145,5 @@ func testRoutes(t testing.TB, routes ...*resource.Route) map[string]*Route {
 
 func testRouter(t testing.TB, routes ...*resource.Route) *Router {
 	t.Helper()
-	return New(testRoutes(t, routes...), nil, nil, false)
+	return New(testRoutes(t, routes...), nil, nil)
 }

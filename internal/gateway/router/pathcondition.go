@@ -40,12 +40,8 @@ func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool)
 	}
 
 	for _, readPath := range slices.Compact(paths) {
-		spellings := []string{readPath}
-		if m.strict { // with strictPaths, another letter case or a trailing slash counts too
-			all := cond.spellings(readPath)
-			spellings = slices.Compact(all[:])
-		}
-		for _, spelling := range spellings {
+		spellings := cond.spellings(readPath) // another letter case or a trailing slash counts too
+		for _, spelling := range slices.Compact(spellings[:]) {
 			if spelling != u.Path && holds(&url.URL{Path: spelling, RawQuery: u.RawQuery}) {
 				return ambiguousPath(
 					"an upstream may read %q as %q, for which route %s requires %s", m.Path, spelling,
@@ -57,8 +53,8 @@ func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool)
 	return nil
 }
 
-// pathCondition describes the condition of a guard that depends on the path. Under strictPaths, a path is respelled
-// only toward the strings in the condition. Trying every spelling would reject /health for !path('/health').
+// pathCondition describes the condition of a guard that depends on the path. A path is respelled only toward the
+// strings in the condition. Trying every spelling would reject /health for !path('/health').
 type pathCondition struct {
 	guard        Guard
 	withSlash    []string // lower-case paths that the condition names with a trailing slash, which is removed here

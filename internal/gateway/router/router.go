@@ -17,18 +17,14 @@ type Router struct {
 	hosts               map[HostKey]*pathtree.Tree[*Entry]
 	guards              map[Guard]int // how many routes have each guard
 	guardedPaths        guardedPaths
-	guardedRoutes       int      // how many routes are closed to some clients, or may be
-	strictPaths         bool     // whether loose spellings of a path are checked; see loose.go
-	strictPathsSet      bool     // strictPaths of the namespace
 	hasRespelledPattern bool     // a route has had a pattern with escapes, which can cause clashes
 	Methods             []string // nonstandard methods that routes name
 	Clashes             []string // method and pattern pairs that several routes have
 }
 
 // New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for oldRoutes, and
-// only the routes that differ from those are indexed again. strictPaths is the setting of the namespace, which
-// a guard on any route implies.
-func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths bool) *Router {
+// only the routes that differ from those are indexed again.
+func New[R routable](routes, oldRoutes map[string]R, prev *Router) *Router {
 	rt := &Router{guards: map[Guard]int{}}
 	if prev != nil {
 		*rt = *prev
@@ -38,9 +34,6 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 	changes := reindex(rt, routes, oldRoutes)
 	rt.countGuards(changes.guardDelta)
 	rt.guardedPaths = rt.guardedPaths.with(&changes.guardedPaths)
-	rt.guardedRoutes += changes.guardedDelta
-	rt.strictPathsSet = strictPaths
-	rt.strictPaths = strictPaths || rt.guardedRoutes > 0
 
 	// Routes can clash only if a pattern is written with escapes, so that two spellings stand for the same path.
 	if changes.requests && rt.hasRespelledPattern {
@@ -58,7 +51,6 @@ type routeChanges struct {
 	methods    bool          // whether an added or removed route has a nonstandard method
 	guardDelta map[Guard]int // the change in the number of routes with each guard
 
-	guardedDelta int // the change in [Router.guardedRoutes]
 	guardedPaths guardedPathEdits
 }
 
@@ -66,9 +58,6 @@ type routeChanges struct {
 func (c *routeChanges) count(route *Route, delta int) {
 	for _, g := range route.guardsToCheck {
 		c.guardDelta[g] += delta
-	}
-	if len(route.Guards) > 0 || route.denyByDefault {
-		c.guardedDelta += delta
 	}
 	c.guardedPaths.record(route, delta)
 	c.methods = c.methods || nonstandardMethods(route.Resource) != nil

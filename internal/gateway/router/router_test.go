@@ -66,10 +66,10 @@ func FuzzRouter(f *testing.F) {
 		plans := testPlans(patterns)
 		from := func(patterns []string) *Router {
 			before := testPlans(patterns)
-			return New(plans, before, New(before, nil, nil, false), false)
+			return New(plans, before, New(before, nil, nil))
 		}
 
-		fresh := New(plans, nil, nil, false)
+		fresh := New(plans, nil, nil)
 		changed := map[string]*Router{
 			"from half of them":  from(patterns[:len(patterns)/2]),
 			"from other methods": from(append([]string{"/x"}, patterns...)),
@@ -112,7 +112,7 @@ func TestPrecedence(t *testing.T) {
 		for patterns := strings.Fields(list); len(patterns) > 0; patterns = patterns[1:] {
 			order := slices.Clone(patterns)
 			for range 2 {
-				if _, got := New(testPlans(order), nil, nil, false).pattern("GET", path); got != patterns[0] {
+				if _, got := New(testPlans(order), nil, nil).pattern("GET", path); got != patterns[0] {
 					t.Errorf("%s among %s: found %s, want %s", path, order, got, patterns[0])
 				}
 				slices.Reverse(order)
@@ -144,7 +144,7 @@ func TestRouterAgreesWithChi(t *testing.T) {
 		for _, p := range plans {
 			tree.Get(p.Resource.Paths[0], http.NotFound)
 		}
-		rt := New(plans, nil, nil, false)
+		rt := New(plans, nil, nil)
 
 		for range 50 {
 			path := generate([]string{"a", "A", "ab", "1", "22", "x"}, []string{"", "", "/", "/ab"})

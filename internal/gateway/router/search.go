@@ -25,13 +25,11 @@ type search struct {
 	maxRepeatCount      int // the most values of a field that a condition has read, if there were several
 
 	err                 *httpmsg.StatusError // of the first condition that could not be evaluated
-	pathConditions      []*pathCondition     // those that the last lookup has evaluated, with strictPaths
+	pathConditions      []*pathCondition     // those that the last lookup has evaluated
 	conditionTestedPath bool                 // in any lookup of this search
 
-	isLooseReading bool // whether the reading that is being checked is a loose spelling; see loose.go
-
-	folded         []byte   // the case-folded path of the last lookup; with strictPaths, it ends in a slash
-	rivals         []*Entry // with strictPaths, the candidates of the last lookup whose routes can reject requests
+	folded         []byte   // the case-folded path of the last lookup, which ends in a slash
+	rivals         []*Entry // the candidates of the last lookup whose routes can reject requests
 	capturedValues []string // of the last successful call of matchAndCapture
 	conditional    []*Entry // scratch space for the entries with a condition
 }
@@ -68,7 +66,6 @@ func (s *search) release() {
 	s.repeatedValueNumber = 0
 	s.maxRepeatCount = 0
 	s.conditionTestedPath = false
-	s.isLooseReading = false
 	searchPool.Put(s)
 }
 
@@ -85,7 +82,7 @@ func (s *search) matchAndCapture(p *pathtree.Pattern, path string) (ok bool) {
 // take HEAD from a GET route whose guards (steps that admit only some clients) it lacks.
 func (s *search) lookup(method, path string) *Entry {
 	s.folded = pathtree.AppendFolded(s.folded[:0], path)
-	if s.strictPaths && !strings.HasSuffix(path, "/") {
+	if !strings.HasSuffix(path, "/") {
 		s.folded = append(s.folded, '/') // so that one walk finds the candidates with and without it
 	}
 	s.pathConditions = s.pathConditions[:0]
@@ -114,7 +111,7 @@ func (s *search) bestEntry(method, path string) *Entry {
 		var best *Entry
 		s.conditional = s.conditional[:0]
 		tree.VisitCandidates(s.folded, func(entry *Entry) {
-			if entry.foldedPattern != nil && s.strictPaths {
+			if entry.foldedPattern != nil {
 				s.rivals = append(s.rivals, entry)
 			}
 			if entry.Route.condition != nil {
@@ -157,7 +154,7 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 
 		condition := entry.Route.condition
 		s.conditionTestedPath = s.conditionTestedPath || condition.pathCondition != nil
-		if s.strictPaths && condition.pathCondition != nil {
+		if condition.pathCondition != nil {
 			s.pathConditions = append(s.pathConditions, condition.pathCondition)
 		}
 

@@ -46,8 +46,7 @@ func (n Namespace) RequiredBy(owner string) bool {
 }
 
 // WithSafeDefaults returns a copy of a namespace with the safe defaults turned on, and the settings that were missing,
-// in YAML. An explicit preserveHost: false is the user's choice, and stays. Retired settings are turned on too, but
-// never count as missing.
+// in YAML. An explicit preserveHost: false is the user's choice, and stays.
 func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 	for setting, present := range map[string]bool{
 		"denyByDefault: true": n.DenyByDefault,
@@ -61,8 +60,6 @@ func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []st
 	slices.Sort(missing)
 
 	n.DenyByDefault = true
-	n.StrictPaths = true
-	n.StrictGuards = true
 	n.PreserveHost = cmp.Or(n.PreserveHost, resource.ToggleOn)
 	n.Errors = cmp.Or(n.Errors, resource.ErrorsJSON)
 	return &n, missing

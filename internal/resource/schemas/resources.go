@@ -129,9 +129,6 @@ func (s *Set) inputSchema(kind *resource.Kind) Schema {
 func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field) []string {
 	schema := s.fieldSchema(kind, f)
 	schema = withDescription(schema, f.Help, f.Default)
-	if f.Retired {
-		schema = s.hideFromCompletions(schema)
-	}
 	properties[f.Name] = schema
 	if !s.forFiles {
 		return []string{f.Name}

@@ -81,7 +81,7 @@ func TestComparedStrings(t *testing.T) {
 	}
 }
 
-// strictPaths needs each word of a pattern, however many ways there are to combine them.
+// The check of spellings needs each word of a pattern, however many ways there are to combine them.
 func TestManyAlternativesKeepTheirWords(t *testing.T) {
 	var pattern strings.Builder
 	for i := range 100 {

@@ -37,13 +37,11 @@ var (
 )
 
 // Readings returns an escaped path, followed by every path that servers may take it for. A server, or a chain of them,
-// may do any of these in any order: decode %2F, treat a backslash as a slash, and merge slashes. With dropParams, it
-// may also ignore ;parameters. complete is false if there are too many readings, or if one of them would have a dot
-// segment, as with /a/..%2Fb.
-func Readings(escaped string, dropParams bool) (readings []string, complete bool) {
-	transforms := []func(string) string{slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes}
-	if dropParams {
-		transforms = append(transforms, dropAllParams, cutAtParams)
+// may do any of these in any order: decode %2F, treat a backslash as a slash, merge slashes, and ignore ;parameters.
+// complete is false if there are too many readings, or if one of them would have a dot segment, as with /a/..%2Fb.
+func Readings(escaped string) (readings []string, complete bool) {
+	transforms := []func(string) string{
+		slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes, dropAllParams, cutAtParams,
 	}
 
 	readings = []string{escaped}

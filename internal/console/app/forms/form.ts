@@ -66,7 +66,7 @@ export class Form {
       return field.name === "proxy" ? 2 : 1;
     };
 
-    const isHidden = (field: Field) => field.retired || (stored && isKey(field));
+    const isHidden = (field: Field) => stored && isKey(field);
     const shown = this.controls.filter(([field]) => !isHidden(field)).sort(([a], [b]) => rank(a) - rank(b));
 
     // A route's field `modules` is the original DGate's way to run a module. New routes list theirs in `use`.

@@ -14,8 +14,6 @@ export interface Field {
   toggle?: boolean;
   quiet?: boolean;
   secret?: boolean;
-  /** A field that forms do not show, although they keep its value. */
-  retired?: boolean;
   /** The kind of resource that the field refers to by name. */
   refers?: string;
 }

@@ -1,7 +1,7 @@
 # The project that playCLI applies. This file is in both of its commits, live.yaml and next.yaml in one each.
 project: shop
 namespaces:
-  - {name: shop, denyByDefault: true, strictPaths: true, strictGuards: true, errors: json}
+  - {name: shop, denyByDefault: true, errors: json}
 domains:
   - {name: shop, patterns: ["*"], tls: "off"}
 secrets:
