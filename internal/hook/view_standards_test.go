@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Snippets of other people's code, with what Node.js 20 says.
+// Snippets of other people's code. Those that do not use DGate's response s have the same results in Node.js 26.
 func TestSnippetsAgreeWithNode(t *testing.T) {
 	tests := map[string]struct{ code, want string }{
 		"a number for a locale": {`return [5, 0.5].map(n => n.toLocaleString("en-US"))`, `["5","0.5"]`},

@@ -21,7 +21,7 @@ func nodeHost(prelude string) hosttest.Host {
 	}
 }
 
-// What is expected here is what Node.js 20 gives.
+// The results in this file are those of Node.js 26. The messages of errors may differ.
 func TestNodePath(t *testing.T) {
 	nodeHost(`import path, { join } from "node:path";`).Run(t, map[string]hosttest.Case{
 		"join": {
@@ -76,7 +76,7 @@ func TestNodeEvents(t *testing.T) {
 			Want: `["a"]`,
 		},
 		"aborted": {
-			Code: `const e = new EventEmitter(), signal = { addEventListener: (_, f) => setTimeout(f), removeEventListener() {} }; return once(e, "a", { signal }).catch((x) => [x.name, e.eventNames()])`,
+			Code: `const e = new EventEmitter(), signal = { aborted: false, addEventListener: (_, f) => setTimeout(f), removeEventListener() {} }; return once(e, "a", { signal }).catch((x) => [x.name, e.eventNames()])`,
 			Want: `["AbortError",[]]`,
 		},
 		"required": {
