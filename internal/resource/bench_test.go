@@ -30,3 +30,23 @@ func BenchmarkCheck(b *testing.B) {
 		}
 	})
 }
+
+// BenchmarkNewDocument measures the checks that each written document passes, apart from its schema.
+func BenchmarkNewDocument(b *testing.B) {
+	key := Key{Kind: "document", Namespace: "n", Name: "c/1"}
+	for name, items := range map[string]int{"small": 1, "10 KB": 300} {
+		data := []byte(`{"items":[` + strings.Repeat(`{"id":12345,"name":"some body"},`, items) + `{"id":1}]}`)
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				doc, err := NewDocument(key, data)
+				if err != nil {
+					b.Fatal(err)
+				}
+				if err := doc.Validate(); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -3,6 +3,10 @@ package resource
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	"errors"
+	"io"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -18,21 +22,16 @@ const (
 
 // checkWellFormed returns a bad_request error unless a request body is one JSON value.
 func checkWellFormed(data []byte) error {
-	badRequest := func(format string, args ...any) error {
-		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
-	}
-
-	var value json.RawMessage
+	scan := scanJSON(data)
 	switch {
 	case !utf8.Valid(data):
-		return badRequest("it is not valid UTF-8")
-	case depthExceeds(data, maxDepth-1):
-		return badRequest("it is nested deeper than %d", maxDepth-1)
+		return bodyErrorf("it is not valid UTF-8")
+	case scan.depth > maxDepth-1:
+		return bodyErrorf("it is nested deeper than %d", maxDepth-1)
 	case len(bytes.TrimSpace(data)) == 0:
-		return badRequest("it is empty; JSON is expected")
-	}
-	if err := json.Unmarshal(data, &value); err != nil {
-		return badRequest("%s", err)
+		return bodyErrorf("it is empty; JSON is expected")
+	case !scan.isValid:
+		return bodyErrorf("%s", syntaxErrorOf(data))
 	}
 	return nil
 }
@@ -40,21 +39,21 @@ func checkWellFormed(data []byte) error {
 // normalizeJSON validates the JSON of a field, and returns it in the form of [canonicalJSON]. limit is its maximum size
 // in that form.
 func normalizeJSON(field string, data json.RawMessage, limit int) (json.RawMessage, error) {
+	scan := scanJSON(data)
 	switch {
 	case !utf8.Valid(data):
 		return nil, Invalid(field, "", "must be valid UTF-8")
-	case depthExceeds(data, maxDepth-1): // the resource's own object adds one level
+	case scan.depth > maxDepth-1: // the resource's own object adds one level
 		return nil, Invalid(field, "", "must not be nested deeper than %d", maxDepth-1)
-	}
-	if err := json.Unmarshal(data, new(json.RawMessage)); err != nil {
-		return nil, Invalid(field, "", "must be JSON: %s", err)
+	case !scan.isValid:
+		return nil, Invalid(field, "", "must be JSON: %s", syntaxErrorOf(data))
 	}
 
 	data = canonicalJSON(data)
 	switch {
 	case len(data) > limit:
 		return nil, Invalid(field, "", "must not be larger than %d bytes", limit)
-	case hasHugeNumber(data):
+	case scan.hasHugeNumber && scanJSON(data).hasHugeNumber: // a repeated key may have replaced the number
 		return nil, Invalid(
 			field, "", "must not have numbers of more than %d characters or exponents of more than %d digits",
 			maxNumberLength, maxExponentDigits,
@@ -77,59 +76,58 @@ func normalizeOptionalJSON(field string, data *json.RawMessage, limit int) []err
 	return nil
 }
 
-// depthExceeds reports whether data is nested deeper than limit. It only counts brackets outside strings, so it can run
-// before a recursive parser does.
-func depthExceeds(data []byte, limit int) bool {
-	depth := 0
-	inString := false
-	for i := 0; i < len(data); i++ {
-		switch c := data[i]; {
-		case inString && c == '\\':
-			i++ // skip the escaped character
-		case c == '"':
-			inString = !inString
-		case inString: // brackets in strings do not count
-		case c == '{' || c == '[':
-			depth++
-			if depth > limit {
-				return true
-			}
-		case c == '}' || c == ']':
-			depth--
-		}
-	}
-	return false
+// jsonScan describes the first value of a JSON text, up to any syntax error.
+type jsonScan struct {
+	depth         int  // the deepest nesting
+	hasHugeNumber bool // see isHugeNumber
+	isValid       bool // the value is well-formed, and nothing follows it
 }
 
-// hasHugeNumber reports whether valid JSON has a number that exceeds maxNumberLength or maxExponentDigits.
-func hasHugeNumber(data []byte) bool {
-	inString := false
-	for i := 0; i < len(data); i++ {
-		switch c := data[i]; {
-		case inString && c == '\\':
-			i++ // skip the escaped character
-		case c == '"':
-			inString = !inString
-		case inString: // digits in strings do not count
-		case c == '-' || (c >= '0' && c <= '9'):
-			number := data[i:]
-			if end := bytes.IndexAny(number, ",]} \t\r\n"); end >= 0 {
-				number = number[:end]
-			}
-			if isHugeNumber(number) {
-				return true
-			}
-			i += len(number) - 1
+// scanJSON reads data without recursion, so it can run before a recursive parser does.
+func scanJSON(data []byte) jsonScan {
+	var scan jsonScan
+	dec := newTokenDecoder(data)
+	for {
+		token, err := dec.ReadToken()
+		if err != nil {
+			return scan
+		}
+
+		scan.depth = max(scan.depth, dec.StackDepth())
+		if token.Kind() == jsontext.KindNumber && isHugeNumber(token.String()) {
+			scan.hasHugeNumber = true
+		}
+		if dec.StackDepth() == 0 {
+			break
 		}
 	}
-	return false
+
+	_, err := dec.ReadToken()
+	scan.isValid = errors.Is(err, io.EOF)
+	return scan
+}
+
+// newTokenDecoder returns a decoder that accepts what package json does, such as repeated keys and unpaired surrogates.
+func newTokenDecoder(data []byte) *jsontext.Decoder {
+	buffer := bytes.NewBuffer(data) // the decoder reads this type without a copy
+	return jsontext.NewDecoder(buffer, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+}
+
+// syntaxErrorOf returns why data is not JSON, in the words of package json, which clients see.
+func syntaxErrorOf(data []byte) error {
+	return json.Unmarshal(data, new(json.RawMessage))
+}
+
+// depthExceeds reports whether data is nested deeper than limit.
+func depthExceeds(data []byte, limit int) bool {
+	return scanJSON(data).depth > limit
 }
 
 // isHugeNumber reports whether a JSON number exceeds maxNumberLength or maxExponentDigits.
-func isHugeNumber(number []byte) bool {
+func isHugeNumber(number string) bool {
 	if len(number) > maxNumberLength {
 		return true
 	}
-	e := bytes.IndexAny(number, "eE")
-	return e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponentDigits
+	e := strings.IndexAny(number, "eE")
+	return e >= 0 && len(strings.TrimLeft(number[e+1:], "+-0")) > maxExponentDigits
 }

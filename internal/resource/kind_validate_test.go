@@ -170,6 +170,12 @@ func TestValidate(t *testing.T) {
 			`{"id":"a","collection":"c","namespace":"n","data":` + strings.Repeat("1", 1001) + `}`,
 			[]string{"data must not have numbers of more than 1000 characters or exponents of more than 3 digits"},
 		},
+		"a huge number that a repeated key replaces": {
+			"document", `{"id":"a","collection":"c","namespace":"n","data":{"a":1e1000,"a":1}}`, nil,
+		},
+		"half a surrogate pair": {
+			"document", `{"id":"a","collection":"c","namespace":"n","data":["\ud83d"]}`, nil,
+		},
 		"large numbers in bounds, strings": {
 			"document", `{"id":"a","collection":"c","namespace":"n","data":[-1.5E+0999,1e-999,0.5,"1e1000",true]}`, nil,
 		},

@@ -13,9 +13,7 @@ import (
 // decodeInstance decodes the data that a schema checks. It has the results of [jsonschema.UnmarshalJSON], which is
 // slower because it uses reflection. So is encoding/json/v2, unless it may round numbers to float64.
 func decodeInstance(data []byte) (any, error) {
-	dec := jsontext.NewDecoder(
-		bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
-	)
+	dec := newTokenDecoder(data)
 	if value, err := readInstance(dec); err == nil {
 		if _, err := dec.ReadToken(); errors.Is(err, io.EOF) {
 			return value, nil
