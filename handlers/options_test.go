@@ -131,3 +131,18 @@ func TestOptionSpellings(t *testing.T) {
 		t.Errorf("preflight: %v", got)
 	}
 }
+
+// Some policies decode their options themselves.
+func TestEachPolicyNamesAnUnknownOption(t *testing.T) {
+	for _, name := range policy.Names() {
+		if name == "caddy" { // its options are those of another handler
+			continue
+		}
+
+		spec, _ := policy.Lookup(name)
+		_, _, err := spec.Decode(nil, []byte(`{"a/b":1}`))
+		if want := name + ".a/b is an unknown option"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got the error %v, want one with %q", name, err, want)
+		}
+	}
+}

@@ -9,13 +9,13 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
-	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 )
 
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (j *JWT) UnmarshalJSON(data []byte) error {
 	type fields JWT // drops the methods, which avoids recursion
-	if err := resource.UnmarshalStrict(data, (*fields)(j)); err != nil {
+	if err := options.UnmarshalStrict(data, (*fields)(j)); err != nil {
 		return err
 	}
 
@@ -35,7 +35,7 @@ const noLeeway = caddy.Duration(time.Millisecond)
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
-	err := resource.UnmarshalStrict(data, (*fields)(o))
+	err := options.UnmarshalStrict(data, (*fields)(o))
 	replaceNullClaims(o.Claims)
 	return err
 }

@@ -202,22 +202,20 @@ func memberType(t reflect.Type, name string) (reflect.Type, reflect.StructTag) {
 // decodeStrict decodes JSON without conversions. It rewords the errors of encoding/json, such as an unknown field or a
 // wrong type, as errors about an option.
 func decodeStrict(field string, data json.RawMessage, target any) error {
-	err := resource.UnmarshalStrict(data, target)
+	err := UnmarshalStrict(data, target)
 	if err == nil {
 		return nil
 	}
 
 	t := reflect.TypeOf(target).Elem()
-	name, isUnknown := strings.CutPrefix(err.Error(), "json: unknown field ")
+	unknown, isUnknown := errors.AsType[*unknownOptionError](err)
 	if isUnknown && t.Kind() == reflect.Struct {
 		var known []string
 		for _, option := range Describe(target) {
 			known = append(known, option.Name)
 		}
-		name = strings.Trim(name, `"`)
-		return resource.Invalid(
-			field+"."+name, "", "is an unknown option%s", resource.SuggestionSuffix(name, "there are", known),
-		)
+		suggestion := resource.SuggestionSuffix(unknown.name, "there are", known)
+		return resource.Invalid(field+"."+unknown.name, "", "is an unknown option%s", suggestion)
 	}
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

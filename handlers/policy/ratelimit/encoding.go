@@ -8,7 +8,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // The option window has two Go fields, because the type of Window cannot hold a calendar period. The methods in this
@@ -43,7 +42,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		*fields
 		Window json.RawMessage `json:"window"`
 	}{fields: (*fields)(l)}
-	if err := resource.UnmarshalStrict(data, &in); err != nil {
+	if err := options.UnmarshalStrict(data, &in); err != nil {
 		return err
 	}
 
