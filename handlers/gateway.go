@@ -159,9 +159,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 
 	if server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); ok && server != nil {
 		h.prepareLateLogins(server)
-		if err := prepareSiteGuards(ctx, server); err != nil {
-			return err
-		}
+		prepareSiteGuards(ctx, server)
 	}
 
 	h.app.PrepareServer(ctx)

@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"slices"
@@ -27,14 +26,10 @@ const startupWait = 3 * time.Second
 var serverGuards sync.Map //nolint:gochecknoglobals // the entries end with their configurations
 
 // prepareSiteGuards arranges for the handlers of a server to be wrapped before they serve.
-func prepareSiteGuards(ctx caddy.Context, server *caddyhttp.Server) error {
-	if !site.CanWrap() {
-		return errors.New("cannot guard a site's proxies with this version of Caddy; build with that in DGate's go.mod")
-	}
-
+func prepareSiteGuards(ctx caddy.Context, server *caddyhttp.Server) {
 	guard := sync.OnceFunc(func() { guardServer(ctx, server) })
 	if _, isPrepared := serverGuards.LoadOrStore(server, guard); isPrepared {
-		return nil
+		return
 	}
 	context.AfterFunc(ctx, func() { serverGuards.Delete(server) })
 
@@ -43,7 +38,6 @@ func prepareSiteGuards(ctx caddy.Context, server *caddyhttp.Server) error {
 		guard()
 		return ctx
 	})
-	return nil
 }
 
 // GuardSites keeps the proxies and error routes of all sites with dgate from serving requests that avoid a guard. The

@@ -1,5 +1,5 @@
 // Package caddycompat works around the global state of Caddy's reverse proxy, which is not made for
-// proxies that come and go without a reload. It also reads the ranges of trusted_proxies.
+// proxies that come and go without a reload. It also reaches unexported fields of Caddy's HTTP app.
 package caddycompat
 
 import (

@@ -17,6 +17,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"golang.org/x/net/idna"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -78,6 +79,10 @@ func (*CORS) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner]. It validates the options, and normalizes the origins and methods.
 func (c *CORS) Provision(ctx caddy.Context) error {
+	if err := caddycompat.CheckFields(); err != nil {
+		return err
+	}
+
 	// c.env is nil for a directive in a Caddyfile, which LogWarnings accepts.
 	c.env.LogWarnings(ctx, c)
 	env := cmp.Or(c.env, policy.SiteEnv())

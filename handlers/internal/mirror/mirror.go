@@ -21,6 +21,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -129,6 +130,10 @@ func (*Mirror) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner]. It validates the options, and fills in their defaults.
 func (m *Mirror) Provision(ctx caddy.Context) error {
+	if err := caddycompat.CheckFields(); err != nil {
+		return err
+	}
+
 	// m.env is nil for a directive in a Caddyfile, which LogWarnings accepts.
 	m.env.LogWarnings(ctx, m)
 	m.env = cmp.Or(m.env, policy.SiteEnv())

@@ -24,7 +24,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
@@ -45,12 +44,11 @@ import (
 //
 // Each configuration has one Proxy. After a reload, requests and WebSockets finish on the one that accepted them.
 type Proxy struct {
-	ctx            caddy.Context
-	handler        *reverseproxy.Handler
-	fastPath       *fastPath // nil if it is disabled
-	transports     *transports
-	events         *caddyevents.App
-	requestCounter *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
+	ctx        caddy.Context
+	handler    *reverseproxy.Handler
+	fastPath   *fastPath // nil if it is disabled
+	transports *transports
+	events     *caddyevents.App
 
 	mu           sync.Mutex
 	services     map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
@@ -60,6 +58,10 @@ type Proxy struct {
 
 // New returns a proxy whose background work ends with ctx.
 func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
+	if err := caddycompat.CheckFields(); err != nil {
+		return nil, err
+	}
+
 	p := &Proxy{
 		ctx:        ctx,
 		services:   map[[sha256.Size]byte]*serviceProxy{},
@@ -68,14 +70,6 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		// The buffers are small, because Caddy allocates two for each WebSocket, even if the gateway takes it over and
 		// needs none.
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
-	}
-
-	var err error
-	p.requestCounter, err = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
-	if err != nil {
-		ctx.Logger().Warn(
-			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(err),
-		)
 	}
 
 	if err := p.provisionHandler(filter); err != nil {

@@ -27,26 +27,24 @@ type policyOptions struct {
 type selector struct {
 	policy      selectionPolicy
 	service     *upstream.Proxied
-	pool        reverseproxy.UpstreamPool   // in the order of the targets; not shared with a reverse proxy
-	counter     *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
-	unavailable *reverseproxy.Upstream      // looks full, so no policy selects it; nil without counter
+	pool        reverseproxy.UpstreamPool // in the order of the targets; not shared with a reverse proxy
+	unavailable *reverseproxy.Upstream    // looks full, so no policy selects it
 }
 
-func newSelector(policy selectionPolicy, service *upstream.Proxied, counter *caddycompat.RequestCounter) *selector {
-	s := &selector{policy: policy, service: service, counter: counter}
+func newSelector(policy selectionPolicy, service *upstream.Proxied) *selector {
+	s := &selector{policy: policy, service: service}
 	for _, t := range service.Targets {
 		s.pool = append(s.pool, &reverseproxy.Upstream{Dial: t.Dial, Host: new(reverseproxy.Host)})
 	}
-	if counter != nil {
-		s.unavailable = &reverseproxy.Upstream{Host: new(reverseproxy.Host), MaxRequests: 1}
-		counter.Set(s.unavailable.Host, 1)
-	}
+
+	s.unavailable = &reverseproxy.Upstream{Host: new(reverseproxy.Host), MaxRequests: 1}
+	caddycompat.NumRequests.Of(s.unavailable.Host).Store(1)
 	return s
 }
 
-// substituteForIneligible returns the upstream that fills the positions of ineligible targets in the pool, or nil if
-// there is none. Without weights, that is s.unavailable. With weights, it is an eligible upstream, drawn at random by
-// weight, so that the eligible ones keep their proportions.
+// substituteForIneligible returns the upstream that fills the positions of ineligible targets in the pool. Without
+// weights, that is s.unavailable. With weights, it is an eligible upstream, drawn at random by weight, so that the
+// eligible ones keep their proportions.
 func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverseproxy.Upstream {
 	chosen := s.unavailable
 	weights := s.policy.lastFallback.Weights
@@ -66,13 +64,12 @@ func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverse
 func (s *selector) poolFor(eligible []*upstream.Target) reverseproxy.UpstreamPool {
 	pool := s.pool
 	// Fill the positions of ineligible targets with a substitute. The eligible targets keep their positions, because
-	// weights refer to positions. If there is no substitute, the gaps are closed.
+	// weights refer to positions.
 	if len(eligible) < len(pool) {
 		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substituteForIneligible(eligible)}, len(pool))
 		for _, t := range eligible {
 			pool[t.Index] = s.pool[t.Index]
 		}
-		pool = slices.DeleteFunc(pool, func(up *reverseproxy.Upstream) bool { return up == nil })
 	}
 
 	// Among idle upstreams, random_choose selects by position, so the positions are shuffled.
@@ -89,10 +86,8 @@ func (s *selector) poolFor(eligible []*upstream.Target) reverseproxy.UpstreamPoo
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
 	pool := s.poolFor(eligible)
 	// Policies such as least_conn read the load of an upstream from Caddy's counter.
-	if s.counter != nil {
-		for _, t := range eligible {
-			s.counter.Set(s.pool[t.Index].Host, t.RequestsInFlight())
-		}
+	for _, t := range eligible {
+		caddycompat.NumRequests.Of(s.pool[t.Index].Host).Store(int64(t.RequestsInFlight()))
 	}
 
 	chosen := s.policy.Select(pool, r, w)

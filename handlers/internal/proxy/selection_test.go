@@ -1,28 +1,21 @@
 package proxy
 
 import (
-	"reflect"
 	"sync"
 	"testing"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // Concurrent requests all find the only upstream that is left.
 func TestConcurrentRoundRobin(t *testing.T) {
-	counter, err := caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	service := new(upstream.Proxied)
 	for i := range 32 {
 		service.Targets = append(service.Targets, &upstream.Target{Index: i})
 	}
-	s := newSelector(selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, service, counter)
+	s := newSelector(selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, service)
 	var clients sync.WaitGroup
 
 	for range 4 {

@@ -38,7 +38,11 @@ func correctClientIP(r *http.Request, vars map[string]any) {
 		return
 	}
 
-	proxies := caddycompat.TrustedProxies(server, r)
+	var proxies []netip.Prefix
+	if source := *caddycompat.TrustedProxies.Of(server); source != nil {
+		proxies = source.GetIPRanges(r)
+	}
+
 	for _, name := range server.ClientIPHeaders {
 		if client, found := rightmostUntrusted(r.Header.Values(name), proxies); found {
 			vars[caddyhttp.ClientIPVarKey] = client.String()

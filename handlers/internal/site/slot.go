@@ -21,16 +21,9 @@ type Slot struct {
 // Wrapper runs in place of a handler. It can call that handler, or skip it by calling next.
 type Wrapper func(w http.ResponseWriter, r *http.Request, handler, next caddyhttp.Handler) error
 
-// CanWrap reports whether [Slot.Wrap] works with this version of Caddy.
-func CanWrap() bool {
-	_, ok := caddycompat.MiddlewareOf(new(caddyhttp.Route))
-	return ok
-}
-
-// Wrap makes the requests of the slot's handler go to wrapper. The server must not be serving yet, and [CanWrap] must
-// be true.
+// Wrap makes the requests of the slot's handler go to wrapper. The server must not be serving yet.
 func (s Slot) Wrap(wrapper Wrapper) {
-	all, _ := caddycompat.MiddlewareOf(s.route)
+	all := *caddycompat.Middleware.Of(s.route)
 	original := all[s.index]
 	all[s.index] = func(next caddyhttp.Handler) caddyhttp.Handler {
 		handler := original(next)

@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -30,12 +31,17 @@ type Directive interface {
 	caddy.Module
 }
 
-// Check returns an error if a reload adds a defect to a site's handler. Otherwise it logs the defects, and closed is
-// the error for all requests if one of them is a [lint.OpenGuard]. A nil env counts as a site's. For a step, Check does
-// nothing.
+// Check returns an error if a reload adds a defect to a site's handler, or if Caddy lacks a field that handlers need.
+// Otherwise it logs the defects, and closed is the error for all requests if one of them is a [lint.OpenGuard]. A nil
+// env counts as a site's. For a step, Check does nothing.
 func Check(ctx caddy.Context, env *policy.Env, handler Directive) (closed, refused error) {
 	if env != nil && !env.Site {
 		return nil, nil
+	}
+
+	// A site can use a directive without the dgate app, which would check this.
+	if err := caddycompat.CheckFields(); err != nil {
+		return nil, err
 	}
 
 	defects, _ := policy.Findings(handler, policy.LintContext{}).SplitDefects()
