@@ -2,8 +2,8 @@ package hook
 
 import (
 	"context"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 )
@@ -35,7 +35,7 @@ func (s *State) ID() string {
 		id = s.id.RequestID()
 	}
 	if id == "" { // no server has received the request
-		id = uuid.NewString()
+		id = uuid.New().String()
 	}
 	s.id = knownID(id)
 	return id

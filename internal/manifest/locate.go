@@ -135,12 +135,12 @@ func (k *resourceError) Error() string { return resource.PrefixWithKey(k.key, k.
 
 // splitPlace splits a [Resource.Place] into its file and line.
 func splitPlace(place string) (file string, line int) {
-	i := strings.LastIndexByte(place, ':')
-	line, err := strconv.Atoi(place[i+1:])
-	if i < 0 || err != nil {
+	file, lineText, _ := strings.CutLast(place, ":")
+	line, err := strconv.Atoi(lineText)
+	if err != nil {
 		return place, 0
 	}
-	return place[:i], line
+	return file, line
 }
 
 // locatedError is an error whose message has been replaced with one that has places.

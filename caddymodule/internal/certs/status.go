@@ -327,10 +327,8 @@ func (c *Config) lockHolder(lock string) string {
 		return ""
 	}
 
-	if dash := strings.LastIndexByte(held.Session, '-'); dash > 0 {
-		return held.Session[:dash] // the suffix distinguishes restarts of the node
-	}
-	return held.Session
+	nodeID, _, _ := strings.CutLast(held.Session, "-") // the suffix distinguishes restarts of the node
+	return nodeID
 }
 
 // maxListedNames bounds the names that are listed for one certificate.

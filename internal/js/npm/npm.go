@@ -286,11 +286,11 @@ const packagesDir = "node_modules/"
 
 // installedPackageOf returns the name of the package that contains file, or "".
 func installedPackageOf(file string) string {
-	i := strings.LastIndex(filepath.ToSlash(file), packagesDir)
-	if i < 0 {
+	_, inPackages, found := strings.CutLast(filepath.ToSlash(file), packagesDir)
+	if !found {
 		return ""
 	}
-	return packageName(filepath.ToSlash(file)[i+len(packagesDir):])
+	return packageName(inPackages)
 }
 
 // buildOptions returns the esbuild options common to all files.

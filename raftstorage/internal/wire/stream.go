@@ -31,11 +31,11 @@ func joinTarget(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress
 
 // splitTarget undoes joinTarget. An address without an ID is returned unchanged.
 func splitTarget(target raft.ServerAddress) (raft.ServerID, raft.ServerAddress) {
-	i := strings.LastIndexByte(string(target), '@')
-	if i < 0 {
+	id, address, found := strings.CutLast(string(target), "@")
+	if !found {
 		return "", target
 	}
-	return raft.ServerID(target[:i]), target[i+1:]
+	return raft.ServerID(id), raft.ServerAddress(address)
 }
 
 // checkedLayer accepts only connections that come from the same cluster and are addressed to this server.
