@@ -230,7 +230,7 @@ func (c *Caddy) start(ctx context.Context) error {
 	cmd := c.Command(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Stdin = strings.NewReader(password)
 	cmd.Env = append(cmd.Env, "GORACE="+c.env["GORACE"]+" exitcode=0") // the log tells of races, see Stop
-	p, err := Run(cmd, c.logFile())
+	p, err := c.run(cmd)
 	if err != nil {
 		return err
 	}
@@ -258,6 +258,29 @@ func (c *Caddy) start(ctx context.Context) error {
 	}
 }
 
+// run starts the process. If that is the test binary, it gets a leak probe.
+func (c *Caddy) run(cmd *exec.Cmd) (*Process, error) {
+	if c.Program != "" || os.Getenv("DGATE_PROGRAMS") != "" {
+		return Run(cmd, c.logFile())
+	}
+
+	probe, err := attachLeakProbe(cmd)
+	if err != nil {
+		return nil, err
+	}
+	p, err := Run(cmd, c.logFile())
+	for _, file := range cmd.ExtraFiles {
+		_ = file.Close() // the process has its own copy
+	}
+	if err != nil {
+		probe.close()
+		return nil, err
+	}
+
+	p.leaks = probe
+	return p, nil
+}
+
 // Running tells whether the process has been started and not ended.
 func (c *Caddy) Running() bool {
 	return c.process != nil && !c.process.ended()
@@ -275,7 +298,7 @@ func (c *Caddy) Signal(signal os.Signal) error {
 }
 
 // Stop asks the process to end and waits for it. It is an error if the process ended on its own
-// before, ends with another exit code than 0, has found a data race, or takes too long.
+// before, has leaked goroutines, ends with another exit code than 0, has found a data race, or takes too long.
 func (c *Caddy) Stop() error {
 	if c.process == nil {
 		return errors.New("this Caddy does not run")
@@ -286,6 +309,16 @@ func (c *Caddy) Stop() error {
 	if p.ended() {
 		return fmt.Errorf("caddy run: ended on its own: %w", cmp.Or(p.err, errors.New("exit status 0")))
 	}
+
+	var leaked error
+	if p.leaks != nil {
+		leaked = p.leaks.check()
+	}
+	return errors.Join(leaked, c.terminate(p))
+}
+
+// terminate sends SIGTERM to a process, and reports how it ended.
+func (c *Caddy) terminate(p *Process) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}

@@ -52,7 +52,10 @@ func MainWith(m *testing.M, more map[string]func()) {
 	if commands == nil {
 		commands = map[string]func(){}
 	}
-	commands["caddy"] = caddycmd.Main
+	commands["caddy"] = func() {
+		answerLeakProbe()
+		caddycmd.Main()
+	}
 	commands["dgate-cli"] = func() {
 		os.Exit(cli.Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}

@@ -11,6 +11,7 @@ type Process struct {
 	cmd    *exec.Cmd
 	exited chan struct{} // closed after err has been set
 	err    error
+	leaks  *leakProbe // nil unless the process is a Caddy that the test binary runs
 }
 
 // Run starts a command that appends what it says to a file, and ends with the test binary at the
@@ -62,4 +63,8 @@ func (p *Process) ended() bool {
 func (p *Process) Kill() {
 	killGroup(p.cmd.Process.Pid)
 	<-p.exited
+
+	if p.leaks != nil {
+		p.leaks.close()
+	}
 }
