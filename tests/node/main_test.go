@@ -1,4 +1,5 @@
-// Package node tests a node as a whole: reloads, shutdown, stored data, certificates and monitoring.
+// Package node tests a node as a whole: reloads, shutdown, stored data, certificates and monitoring. The files with the
+// prefix change test how resources change: the admin API and its tokens, imports, rehearsals and canaries.
 package node
 
 import (
