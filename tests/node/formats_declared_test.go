@@ -69,7 +69,7 @@ func (s *stored) unattendedAdmin() string {
 		r.SetURL(admin)
 		r.Out.Header.Set("X-DGate-Unattended", "true")
 		if r.In.URL.Query().Has("canary") {
-			r.Out.URL.RawQuery += "&expect=route/default/canary:401&rules=2&byAttempts=true&await=" + storedAwaitedChange
+			r.Out.URL.RawQuery += "&expect=route/default/canary:401&await=" + storedAwaitedChange
 
 			// The parameter hold is left out, because it would abort the fixture's canary within a day.
 			r.Out.URL.RawQuery += "&tokenHash=" + candidate.HashToken(storedCanaryToken)

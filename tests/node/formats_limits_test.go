@@ -35,10 +35,9 @@ func (s *stored) statusForTier(tier string) int {
 	return got.Status
 }
 
-// checkCanaryRules checks that the stored canary keeps its rules, and the change that it waits for.
-func (s *stored) checkCanaryRules() {
+// checkCanaryAwaiting checks that the stored canary keeps the change that it waits for.
+func (s *stored) checkCanaryAwaiting() {
 	var got candidate.Report
 	s.getAdminData("/candidate", &got)
-	s.checkEqual("the canary's rules", candidate.Rules2, got.Rules)
 	s.checkEqual("the awaited changes", []string{storedAwaitedChange}, got.Awaiting)
 }

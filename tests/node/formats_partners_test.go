@@ -3,7 +3,6 @@ package node
 import (
 	"net/http"
 
-	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -19,11 +18,4 @@ func (s *stored) checkPartners() {
 	})
 	s.must(err)
 	s.checkEqual("the status without a client certificate", http.StatusForbidden, got.Status)
-}
-
-// checkCanaryByAttempts checks that the stored canary is still judged by its attempts at upstreams.
-func (s *stored) checkCanaryByAttempts() {
-	var got candidate.Report
-	s.getAdminData("/candidate", &got)
-	s.checkEqual("whether the canary is judged by attempts", true, got.ByAttempts)
 }

@@ -123,6 +123,7 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(err)
 	var want map[string]any
 	s.must(json.Unmarshal(text, &want))
+	fixture.DeleteFields(want, "strictPaths", "strictGuards") // every namespace behaves as if it had them
 
 	format, err := strconv.Atoi(filepath.Base(dir))
 	s.must(err)
@@ -130,7 +131,7 @@ func testFormat(t *testing.T, dir, source string) {
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
 	hasSteps, hasDeclared := format >= 6, format >= 7
 	hasLimits, hasPartners, hasStaff := format >= 8, format >= 9, format >= 10
-	hasReports := format >= 11
+	hasReports, hasPayments := format >= 11, format >= 12
 
 	if source == "backup" {
 		if hasProject {
@@ -158,6 +159,10 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkStatistics(t)
 			s.listResources()
 		}
+		if hasPayments {
+			s.addJournal(dir)
+			s.listStrictNamespace()
+		}
 
 		s.start()
 		if hasUsage {
@@ -165,6 +170,9 @@ func testFormat(t *testing.T, dir, source string) {
 			s.awaitLastShare()
 			s.checkUsage()
 			s.checkDailyQuota()
+		}
+		if hasPayments {
+			s.checkStrictNamespace()
 		}
 	}
 
@@ -188,9 +196,6 @@ func testFormat(t *testing.T, dir, source string) {
 	if hasSteps {
 		s.checkSteps()
 		s.checkUsageByPlan()
-		if source != "backup" {
-			s.checkCanaryConclusive()
-		}
 	}
 	if hasDeclared {
 		s.checkDeclared()
@@ -202,14 +207,11 @@ func testFormat(t *testing.T, dir, source string) {
 	if hasLimits {
 		s.checkLimits()
 		if source != "backup" {
-			s.checkCanaryRules()
+			s.checkCanaryAwaiting()
 		}
 	}
 	if hasPartners {
 		s.checkPartners()
-		if source != "backup" {
-			s.checkCanaryByAttempts()
-		}
 	}
 	if hasStaff {
 		s.checkStaff()
@@ -219,6 +221,16 @@ func testFormat(t *testing.T, dir, source string) {
 	}
 	if hasReports {
 		s.checkReports()
+	}
+	if hasPayments {
+		s.checkPayments()
+		if source == "backup" { // which has neither the journal nor outcomes
+			s.checkUnlimitedUsage(formatPartnerCalls)
+		} else {
+			s.checkUnlimitedUsage(formatPartnerCalls + 1)
+			s.checkOutcomes()
+		}
+		s.callUnlimited()
 	}
 
 	if hasPolicies {
@@ -235,6 +247,10 @@ func testFormat(t *testing.T, dir, source string) {
 
 	if hasReports {
 		s.checkMaxWait()
+	}
+	if hasPayments {
+		s.checkRevocations()
+		s.checkBaselines()
 	}
 	s.changeAndRevert(t)
 
@@ -281,8 +297,10 @@ func writeFormats(t *testing.T, dir string) {
 	s := newStored(t)
 	s.Program = absolutePath(t, "../../bin/previous/caddy")
 	s.listResources()
+	s.listStrictNamespace()
 	s.start()
 	s.must(harness.Await(func() error { return s.Command(t.Context(), cli, "route", "get", "listed").Run() }))
+	s.revokeByHand(cli) // first, because it replaces the history
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "resources.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "policies.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "features.yaml"))
@@ -294,6 +312,9 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "partners.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "staff.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "reports.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "payments.yaml"))
+	s.seedDocuments(cli)
+	s.sendPayments(cli)
 
 	// A deployment records that its files agree with a manual change.
 	s.run(cli, "route", "set", "wiki", "tags=manual")
@@ -303,6 +324,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "route", "set", "prefixed", "tags=undone")
 	s.run(cli, "rollback", "route", "prefixed")
 	s.run(cli, "route", "set", "listed", "tags=edited")
+	s.run(cli, "namespace", "set", "listed", "tags=edited")
 	s.run(cli, "secret", "create", "greeting", "data=rotated", "tags=s")
 	s.run(cli, "cluster", "snapshot")
 	s.run(cli, "secret", "create", "later", "data=behind the snapshot")
@@ -313,8 +335,8 @@ func writeFormats(t *testing.T, dir string) {
 
 	s.run(
 		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
-		"--min-requests", "1000", "--max-4xx", "90%", "--strict=all", "--ignore", "guard-removed",
-		"--canary-by", "request", "--max-latency", "1m", "--conclusive", "--admin", s.unattendedAdmin(),
+		"--min-requests", "1000", "--max-4xx", "90%", "--strict", "--ignore", "guard-removed",
+		"--canary-by", "request", "--max-latency", "1m", "--admin", s.unattendedAdmin(),
 	)
 
 	s.awaitLastShare()
@@ -333,19 +355,23 @@ func writeFormats(t *testing.T, dir string) {
 	s.checkUsage()
 	s.checkUsageByPlan()
 	s.checkSteps()
-	s.checkCanaryConclusive()
 	s.checkDeclared()
 	s.sendPricedRequest()
 	s.checkCost()
 	s.checkCanaryUnattended()
 	s.checkLimits()
-	s.checkCanaryRules()
+	s.checkCanaryAwaiting()
 	s.checkPartners()
-	s.checkCanaryByAttempts()
 	s.checkStaff()
 	s.checkCanaryToken()
 	s.failJob(cli)
 	s.checkReports()
+	s.checkPayments()
+	s.checkOutcomes()
+	for range formatPartnerCalls {
+		s.callUnlimited()
+	}
+	s.checkUnlimitedUsage(formatPartnerCalls)
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 
 	text, err := json.MarshalIndent(s.readResources(), "", "\t")
@@ -353,6 +379,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.must(os.WriteFile(filepath.Join(dir, "answers.json"), append(text, '\n'), 0o644))
 	s.must(s.Stop())
 	s.run("tar", "-czf", filepath.Join(dir, "data.tar.gz"), "-C", s.Dir, "data/caddy/dgate")
+	s.saveJournal(dir)
 }
 
 func absolutePath(t testing.TB, path string) string {

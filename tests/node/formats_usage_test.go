@@ -144,13 +144,6 @@ func (s *stored) checkSteps() {
 	s.checkEqual("the instances", []string{"localhost:8081", "localhost:8082"}, list.Addresses)
 }
 
-// checkCanaryConclusive checks that the stored canary will not promote itself in doubt.
-func (s *stored) checkCanaryConclusive() {
-	var got candidate.Report
-	s.getAdminData("/candidate", &got)
-	s.checkEqual("whether the canary must be conclusive", true, got.Conclusive)
-}
-
 // sendCountedRequests sends the requests that checkUsage and checkStatistics expect.
 func (s *stored) sendCountedRequests() {
 	for range 4 {

@@ -1,6 +1,6 @@
 # What releases write in addition to policies.yaml, from format 3 on.
 namespaces:
-  - {name: strict, strictPaths: true, errors: json}
+  - {name: strict, errors: json} # with strictPaths up to format 12
 services:
   - name: resilient
     urls: [http://localhost:8081]

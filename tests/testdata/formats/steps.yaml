@@ -1,6 +1,6 @@
 # What releases write in addition to project.yaml, from format 6 on.
 namespaces:
-  - {name: ordered, strictGuards: true}
+  - {name: ordered} # with strictGuards up to format 12
 services:
   - {name: blue, urls: [http://localhost:8081], use: [{caddy: respond blue}]}
   - {name: green, urls: [http://localhost:8082], use: [{caddy: respond green}]}
