@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -23,31 +22,6 @@ func startAlone(t *testing.T, program string) (*cluster, *node) {
 	n.Program = program
 	c.must(n.start())
 	return c, n
-}
-
-// store writes a feature, after the rows that it may refer to.
-func (c *cluster) store(n *node, wanted feature) {
-	c.t.Helper()
-	isNew := func(f feature) bool { return f.level > state.BaseLevel }
-	referable := slices.DeleteFunc(slices.Clone(leveledFeatures), isNew)
-	for _, f := range append(referable, wanted) {
-		c.must(await(harness.Patience, func() error { // the leader raises the feature level in the background
-			_, err := n.askOK(http.MethodPut, f.path, f.body)
-			return err
-		}))
-	}
-}
-
-// checkStored checks that a node has a feature.
-func (c *cluster) checkStored(n *node, f feature) {
-	c.t.Helper()
-	c.must(await(harness.Patience, func() error {
-		got, err := n.askOK(http.MethodGet, f.path, "")
-		if err == nil && !strings.Contains(string(got.body), f.marker) {
-			err = fmt.Errorf("%s has %s, want %s in it", n.name, got, f.marker)
-		}
-		return err
-	}))
 }
 
 func (c *cluster) backup(n *node) string {
@@ -71,54 +45,48 @@ func (c *cluster) checkRefusedBy(program string, n *node, want string) {
 	n.Program = currentProgram
 }
 
-// The previous release refuses the data directory and the backup of a node that has a feature of the open level. There
-// are no cases until there is such a feature.
-func TestDowngradeIsRefused(t *testing.T) {
+// The previous release opens the data directory and the backup of a node, unless that has a feature of the open level.
+func TestDowngrade(t *testing.T) {
 	old := previousRelease(t)
 	rounds(t, 1, 1)
-	const want = "it needs feature level"
-	oldCluster, oldNode := startAlone(t, old)
-
-	for _, f := range leveledFeatures {
-		if f.level <= state.BaseLevel {
-			continue
-		}
-		name := strings.Trim(f.marker, `":{}`) // the Caddyfile has the test's directory, where braces are placeholders
-		t.Run(name, func(t *testing.T) {
-			c, n := startAlone(t, currentProgram)
-			c.store(n, f)
-			backup := c.backup(n)
-
-			c.must(n.kill())
-			c.checkRefusedBy(old, n, want)
-			c.must(n.start())
-			c.checkStored(n, f)
-
-			got, err := oldNode.ask(t.Context(), http.MethodPost, "/cluster/restore", backup)
-			c.must(err)
-			if !strings.Contains(string(got.body), want) {
-				t.Errorf("the old release's restore = %s, want an error with %q", got, want)
-			}
-		})
-	}
-	oldCluster.noneHalted()
-}
-
-func TestDowngradeWithoutRecentFeatures(t *testing.T) {
-	old := previousRelease(t)
-	rounds(t, 1, 1)
-	plain := leveledFeatures[0]
 	c, n := startAlone(t, currentProgram)
-	c.store(n, plain)
+	c.acceptsFeatures(releasedFeatures, n)
 	backup := c.backup(n)
 	c.must(n.kill())
 
 	n.Program = old
 	c.must(n.start())
 	c.must(await(harness.Patience, n.ready))
-	c.checkStored(n, plain)
+	for _, f := range releasedFeatures {
+		c.checkStored(n, f)
+	}
 	_, err := n.askOK(http.MethodPost, "/cluster/restore", backup)
 	c.must(err)
+
+	for _, f := range leveledFeatures {
+		name := strings.Trim(f.marker, `":{}`) // the Caddyfile has the test's directory, where braces are placeholders
+		t.Run(name, func(t *testing.T) { testRefusedDowngrade(t, f, n) })
+	}
+	c.noneHalted()
+}
+
+// testRefusedDowngrade checks that the release of oldNode refuses the data directory and the backup with a feature.
+func testRefusedDowngrade(t *testing.T, f feature, oldNode *node) {
+	const want = "it needs feature level"
+	c, n := startAlone(t, currentProgram)
+	c.acceptsFeatures([]feature{f}, n)
+	backup := c.backup(n)
+
+	c.must(n.kill())
+	c.checkRefusedBy(oldNode.Program, n, want)
+	c.must(n.start())
+	c.checkStored(n, f)
+
+	got, err := oldNode.ask(t.Context(), http.MethodPost, "/cluster/restore", backup)
+	c.must(err)
+	if !strings.Contains(string(got.body), want) {
+		t.Errorf("the old release's restore = %s, want an error with %q", got, want)
+	}
 }
 
 // Until the last node is upgraded, the older ones can catch up from an upgraded leader's snapshot.
@@ -134,12 +102,14 @@ func TestMixedVersionsInstallSnapshot(t *testing.T) {
 	c.must(behind.Stop())
 
 	leader := c.awaitLeader()
-	c.store(leader, leveledFeatures[0])
+	c.acceptsFeatures(releasedFeatures, leader)
 	c.outgrowLog(leader)
 
 	c.must(behind.start())
-	c.awaitSameState() // the feature alone can arrive in a log entry, ahead of the snapshot
-	c.checkStored(behind, leveledFeatures[0])
+	c.awaitSameState() // the features alone can arrive in log entries, ahead of the snapshot
+	for _, f := range releasedFeatures {
+		c.checkStored(behind, f)
+	}
 	c.noneHalted()
 	snapshots, err := filepath.Glob(filepath.Join(behind.DataDir, "snapshots", "*"))
 	if err != nil || len(snapshots) == 0 {

@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
@@ -63,7 +62,7 @@ func (b *roundRobin) visitEach(t *testing.T, jar http.CookieJar) int {
 }
 
 // TestMixedVersionsShareSessions upgrades a cluster whose oidc step has no cookie_secret. Every node reads the cookies
-// of the others throughout, and users log in once more when the last node, an edge, is upgraded.
+// of the others throughout, so no user logs in again.
 func TestMixedVersionsShareSessions(t *testing.T) {
 	old := previousRelease(t)
 	rounds(t, 1, 1)
@@ -72,7 +71,7 @@ func TestMixedVersionsShareSessions(t *testing.T) {
 		n.Program = old
 	}
 	c.start()
-	edge := c.joinTo(c.nodes, func(n *node) {
+	c.joinTo(c.nodes, func(n *node) {
 		n.Role = "edge"
 		n.Program = old
 	})
@@ -110,15 +109,9 @@ func TestMixedVersionsShareSessions(t *testing.T) {
 		c.must(n.Stop())
 		n.Program = currentProgram
 		c.must(n.start())
-		if n != edge {
-			wantLogins(fmt.Sprintf("after the upgrade of %s", n.name), 0)
-		}
+		wantLogins(fmt.Sprintf("after the upgrade of %s", n.name), 0)
 	}
 
-	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
-	wantLogins("after the upgrade", 1)
-
-	c.must(edge.Stop())
-	c.must(edge.start())
-	wantLogins("after a restart", 0)
+	c.awaitRaisedLevel()
+	wantLogins("at the new feature level", 0)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -150,7 +149,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	c.must(c.nodes[0].Stop())
 	c.nodes[0].Program = currentProgram
 	c.start()
-	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
+	c.awaitRaisedLevel()
 	c.putQuota(2)
 	c.awaitUsage(quota.sent)
 	quota.check()

@@ -4,12 +4,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestMixedVersionsKeepRevocations revokes keys before, during and after an upgrade. No node halts, and neither files
-// nor a backup bring a key back through an upgraded node.
+// nor a backup bring a key back, through a node of either release.
 func TestMixedVersionsKeepRevocations(t *testing.T) {
 	old := previousRelease(t)
 	rounds(t, 1, 1)
@@ -46,7 +44,11 @@ func TestMixedVersionsKeepRevocations(t *testing.T) {
 	backup := c.backup(writer)
 	wantKeys := func(when string, want int) {
 		t.Helper()
-		send(http.MethodPost, "/api/v1/apply", files)
+		for _, n := range c.nodes {
+			_, err := n.askOK(http.MethodPost, "/api/v1/apply", files)
+			c.must(err)
+		}
+
 		c.awaitSameState()
 		c.noneHalted()
 		if got := send(http.MethodGet, "/api/v1/key", ""); strings.Count(got, `"hash"`) != want {
@@ -62,7 +64,7 @@ func TestMixedVersionsKeepRevocations(t *testing.T) {
 	for _, n := range c.others(writer) {
 		upgrade(n)
 	}
-	c.acceptsFeaturesUpTo(state.FeatureLevel, writer)
+	c.awaitRaisedLevel()
 	send(http.MethodDelete, "/api/v1/key/default/after", "")
 	wantKeys("after the upgrade", 0)
 

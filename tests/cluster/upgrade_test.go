@@ -13,49 +13,27 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-type feature struct {
-	level              int
-	path, body, marker string
-}
+// feature is a resource that needs some feature level. The marker is part of the stored resource.
+type feature struct{ path, body, marker string }
 
-// leveledFeatures are resources that a release below their level would misread. The marker is part of the stored
-// resource. Each feature of the open level needs a row.
-var leveledFeatures = []feature{
-	// The previous release must accept these two, also through an upgraded node. Later rows may refer to them.
-	{
-		state.BaseLevel,
-		"/api/v1/service/default/plain",
-		`{"urls": ["h2c://localhost:1"], "http2Window": "512KiB"}`,
-		`"http2Window":"512KiB"`,
-	},
-	{state.BaseLevel, "/api/v1/namespace/hasty", `{"use": [{"cache": {"max_wait": "5s"}}]}`, `"max_wait"`},
+// leveledFeatures are resources that the previous release would misread. Each feature of the open level needs a row.
+// When that level is released, its rows replace those of [releasedFeatures].
+var leveledFeatures = []feature{}
 
+// releasedFeatures are the newest that the previous release knows. Both releases must accept them at all times.
+var releasedFeatures = []feature{
 	{
-		22,
-		"/api/v1/namespace/anyone",
-		`{"use": [{"jwt": {"issuer": "https://id.test", "audience": "any"}}]}`,
-		`"audience":"any"`,
-	},
-	{
-		22,
-		"/api/v1/namespace/anyone-or-key",
-		`{"use": [{"auth": {"any": [{"key-auth": {}}, {"jwt": {"jwks": "https://id.test", "audience": ["any"]}}]}}]}`,
-		`"audience":["any"]`,
-	},
-	{
-		22,
 		"/api/v1/namespace/streams",
-		`{"use": [{"jwt": {"issuer": "https://id.test", "audience": "shop", "key_query": "token"}}]}`,
+		`{"use": [{"jwt": {"issuer": "https://id.test", "audience": "any", "key_query": "token"}}]}`,
 		`"key_query":"token"`,
 	},
 	{
-		22,
 		"/api/v1/namespace/enterprise",
 		`{"use": [{"rate-limit": {"limit": 1, "window": "1m", "plans": {"gold": "unlimited"}}}]}`,
 		`"gold":"unlimited"`,
 	},
-	{22, "/api/v1/namespace/gone", `{"use": [{"caddy": "respond 410", "guard": "never"}]}`, `"guard":"never"`},
-	{22, "/api/v1/namespace/once", `{"use": [{"idempotency": {}}]}`, `"idempotency"`},
+	{"/api/v1/namespace/gone", `{"use": [{"caddy": "respond 410", "guard": "never"}]}`, `"guard":"never"`},
+	{"/api/v1/namespace/once", `{"use": [{"idempotency": {}}]}`, `"idempotency"`},
 }
 
 // previousRelease returns the Caddy that DGATE_OLD_CADDY names.
@@ -73,9 +51,9 @@ func previousRelease(t *testing.T) string {
 	return program
 }
 
-// TestMixedVersions upgrades a cluster node by node while clients write, after an upgrade that is rolled
-// back before the last node. No write is lost, no node halts, and new features are rejected until all nodes
-// are upgraded.
+// TestMixedVersions upgrades a cluster node by node while clients write and pay, after an upgrade that is rolled back
+// before the last node. No write is lost, no payment is executed twice, and no node halts. The features of the previous
+// release work throughout, and new ones are rejected until all nodes are upgraded.
 func TestMixedVersions(t *testing.T) {
 	old := previousRelease(t)
 	count := rounds(t, 1, 3)
@@ -86,21 +64,36 @@ func TestMixedVersions(t *testing.T) {
 
 	c.start()
 	c.putCollection(collection)
+	c.acceptsFeatures(releasedFeatures, c.nodes[0])
+	bank := c.serveBank()
+	c.awaitPayment(c.nodes, "before", "replayed")
+	payers := c.startPayers()
 	w := startWorkload(t, c.nodes, 6)
-	restart := func(n *node, program string) {
-		c.must(n.Stop())
+
+	restarts := 0
+	startAs := func(n *node, program string) {
 		n.Program = program
 		c.must(n.start())
 		c.awaitComplete(3)
-		w.awaitMoreWrites(20)
 		c.noneHalted()
+		c.replaceFeatures(releasedFeatures, n)
+
+		// Each release reads the outcomes that the other has stored.
+		restarts++
+		key := fmt.Sprint("after restart ", restarts)
+		c.awaitPayment([]*node{n}, key, "replayed")
+		c.awaitPayment(c.nodes, key, "replayed")
+		c.awaitPayment(c.nodes, "before", "replayed")
+
+		c.awaitMorePayments(payers)
+		w.awaitMoreWrites(20)
 	}
 
 	upgradeSome := func(nodes []*node) {
 		for _, n := range nodes {
-			restart(n, currentProgram)
-			c.acceptsFeaturesUpTo(state.BaseLevel, n)
-			c.rejectsFeaturesAbove(state.BaseLevel, n)
+			c.must(n.Stop())
+			startAs(n, currentProgram)
+			c.rejectsFeatures(leveledFeatures, n)
 		}
 	}
 
@@ -110,7 +103,8 @@ func TestMixedVersions(t *testing.T) {
 	for range count {
 		upgradeSome(followers)
 		for _, n := range followers {
-			restart(n, old)
+			c.must(n.Stop())
+			startAs(n, old)
 		}
 	}
 
@@ -118,14 +112,47 @@ func TestMixedVersions(t *testing.T) {
 
 	// An upgraded node now leads, and must not forget the old node while that is down.
 	c.must(last.Stop())
-	c.rejectsFeaturesAbove(state.BaseLevel, c.awaitLeader())
-	last.Program = currentProgram
-	c.must(last.start())
-	c.awaitComplete(3)
+	c.rejectsFeatures(leveledFeatures, c.awaitLeader())
 	w.awaitMoreWrites(20)
+	if c.hasRaisedLevel() {
+		t.Errorf("the feature level has risen, want %d until the last node is upgraded", state.BaseLevel)
+	}
+
+	startAs(last, currentProgram)
+	c.awaitRaisedLevel()
+	w.awaitMoreWrites(20)
+	payers.stop()
 	c.stopAndCheck(w)
-	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
+	bank.checkAtMostOnce(t)
+	t.Logf("%d payments through %d restarts", payers.paid.Load(), restarts)
+
+	c.acceptsFeatures(leveledFeatures, c.nodes[0])
 	c.noneHalted()
+}
+
+// hasRaisedLevel reports whether a leader has raised the cluster's feature level to that of this release. Only its log
+// tells.
+func (c *cluster) hasRaisedLevel() bool {
+	level := fmt.Sprintf(`"level":%d`, state.FeatureLevel)
+	for _, n := range c.nodes {
+		for line := range strings.Lines(n.Log()) {
+			if strings.Contains(line, "cluster feature level raised") && strings.Contains(line, level) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// awaitRaisedLevel waits until an upgrade has ended, which the leader notices in the background.
+func (c *cluster) awaitRaisedLevel() {
+	c.t.Helper()
+	c.must(await(harness.Patience, func() error {
+		if !c.hasRaisedLevel() {
+			return fmt.Errorf("no leader has raised the feature level to %d", state.FeatureLevel)
+		}
+		return nil
+	}))
 }
 
 func (c *cluster) noneHalted() {
@@ -139,13 +166,10 @@ func (c *cluster) noneHalted() {
 	}
 }
 
-// rejectsFeaturesAbove checks that n responds to each feature above a level by asking for an upgrade.
-func (c *cluster) rejectsFeaturesAbove(level int, n *node) {
+// rejectsFeatures checks that n responds to each feature by asking for an upgrade.
+func (c *cluster) rejectsFeatures(features []feature, n *node) {
 	c.t.Helper()
-	for _, feature := range leveledFeatures {
-		if feature.level <= level {
-			continue
-		}
+	for _, feature := range features {
 		c.must(await(harness.Patience, func() error { // an election gives other errors for a moment
 			got, err := n.ask(c.t.Context(), http.MethodPut, feature.path, feature.body)
 			switch {
@@ -164,25 +188,46 @@ func (c *cluster) rejectsFeaturesAbove(level int, n *node) {
 	}
 }
 
-// acceptsFeaturesUpTo checks that each feature up to a level can be written through a node, and reaches all nodes.
-func (c *cluster) acceptsFeaturesUpTo(level int, writer *node) {
+// acceptsFeatures checks that each feature can be written through a node, and reaches all running nodes.
+func (c *cluster) acceptsFeatures(features []feature, writer *node) {
 	c.t.Helper()
-	for _, feature := range leveledFeatures {
-		if feature.level > level {
-			continue
-		}
+	for _, f := range features {
 		c.must(await(harness.Patience, func() error { // the leader raises the feature level in the background
-			_, err := writer.askOK(http.MethodPut, feature.path, feature.body)
+			_, err := writer.askOK(http.MethodPut, f.path, f.body)
 			return err
 		}))
 
-		c.awaitSameState()
-		for _, n := range c.nodes {
-			got, err := n.askOK(http.MethodGet, feature.path, "")
-			c.must(err)
-			if !strings.Contains(string(got.body), feature.marker) {
-				c.t.Errorf("%s has %s, want %s in it", n.name, got, feature.marker)
-			}
+		for _, n := range c.running() {
+			c.checkStored(n, f)
 		}
 	}
+}
+
+// replaceFeatures checks that a node has the features, and can delete them and write them again. Without the deletion,
+// the write would change nothing.
+func (c *cluster) replaceFeatures(features []feature, writer *node) {
+	c.t.Helper()
+	for _, f := range features {
+		c.checkStored(writer, f)
+		c.must(await(harness.Patience, func() error { // an election gives errors for a moment
+			got, err := writer.ask(c.t.Context(), http.MethodDelete, f.path, "")
+			if err == nil && got.status/100 != 2 && got.status != http.StatusNotFound {
+				err = fmt.Errorf("DELETE %s on %s: got %s, want success", f.path, writer.name, got)
+			}
+			return err
+		}))
+	}
+	c.acceptsFeatures(features, writer)
+}
+
+// checkStored waits until a node has a feature.
+func (c *cluster) checkStored(n *node, f feature) {
+	c.t.Helper()
+	c.must(await(harness.Patience, func() error {
+		got, err := n.askOK(http.MethodGet, f.path, "")
+		if err == nil && !strings.Contains(string(got.body), f.marker) {
+			err = fmt.Errorf("%s has %s, want %s in it", n.name, got, f.marker)
+		}
+		return err
+	}))
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -97,7 +96,7 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 		shared()
 	}
 
-	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
+	c.awaitRaisedLevel()
 	shared()
 }
 
