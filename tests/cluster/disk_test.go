@@ -96,7 +96,7 @@ func TestDiskFull(t *testing.T) {
 
 		// What is free in the files of the node is used up first.
 		failed := false
-		c.must(await(30*time.Second, func() error {
+		c.must(await(timeLimit(30*time.Second), func() error {
 			for range 4 {
 				_, _ = c.others(n)[0].askOK(
 					http.MethodPut,
@@ -124,7 +124,7 @@ func TestDiskFull(t *testing.T) {
 		)
 
 		w.awaitMoreWrites(20)
-		c.must(await(60*time.Second, func() error {
+		c.must(await(timeLimit(60*time.Second), func() error {
 			if _, err := n.askOK(http.MethodGet, "/readyz/traffic", ""); err == nil {
 				return errors.New("the node misses changes, but passes the traffic probe")
 			}
@@ -132,7 +132,7 @@ func TestDiskFull(t *testing.T) {
 		}))
 
 		c.must(os.Remove(file))
-		c.must(await(60*time.Second, n.ready))
+		c.must(await(timeLimit(60*time.Second), n.ready))
 		c.awaitComplete(3)
 		w.setNodes(c.nodes)
 		w.awaitMoreWrites(20)

@@ -125,7 +125,7 @@ func TestPauseLeader(t *testing.T) {
 		c.must(leader.resume())
 
 		resumed := time.Now()
-		c.must(await(10*time.Second, func() error { // it has stepped down, or is still the only leader
+		c.must(await(timeLimit(10*time.Second), func() error { // it has stepped down, or is still the only leader
 			if role, _, err := leader.role(); err != nil || role != "leader" {
 				return err
 			}
@@ -133,7 +133,7 @@ func TestPauseLeader(t *testing.T) {
 		}))
 
 		corrected = append(corrected, time.Since(resumed))
-		c.must(await(10*time.Second, oneLeader))
+		c.must(await(timeLimit(10*time.Second), oneLeader))
 		elected = append(elected, time.Since(resumed))
 		c.awaitComplete(3)
 		w.awaitMoreWrites(20)

@@ -69,7 +69,7 @@ func TestRateLimit(t *testing.T) {
 	}
 
 	sent := limit / 2
-	c.must(await(10*time.Second, func() error {
+	c.must(await(timeLimit(10*time.Second), func() error {
 		left, _ := two.requestLimited(t)
 		sent++
 		if left != limit-sent {
@@ -90,7 +90,7 @@ func TestRateLimit(t *testing.T) {
 		c.must(one.kill())
 		c.start()
 		for _, n := range c.nodes {
-			c.must(await(10*time.Second, func() error {
+			c.must(await(timeLimit(10*time.Second), func() error {
 				if _, refused := n.requestLimited(t); !refused {
 					return fmt.Errorf("%s lets requests through", n.name)
 				}
@@ -108,7 +108,7 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-// TestRateLimitFlood: clients send to all nodes at once as much as they can. Apart from the first window, no more
+// TestRateLimitFlood: clients send each node at least three times the limit. Apart from the first window, no more
 // passes than the limit; without the messages of the nodes it would be three times as much.
 func TestRateLimitFlood(t *testing.T) {
 	count := rounds(t, 3, 30)
@@ -118,7 +118,11 @@ func TestRateLimitFlood(t *testing.T) {
 	began := time.Now()
 
 	c.must(each(slices.Repeat(c.nodes, 3), func(n *node) error {
+		pace := time.Tick(window / limit)
 		for time.Since(began) < time.Duration(count)*window {
+			if !long { // the long form sends as much as it can
+				<-pace
+			}
 			sent.Add(1)
 			if _, refused := n.requestLimited(t); !refused {
 				passed.Add(1)

@@ -153,7 +153,7 @@ func startLockers(t testing.TB) []*locker {
 		t.Cleanup(func() { n.process.Kill() })
 	}
 
-	if err := await(40*time.Second, func() error {
+	if err := await(timeLimit(40*time.Second), func() error {
 		for _, n := range nodes {
 			if role, leader := n.role(); leader == "" {
 				return fmt.Errorf("no leader: %s", role)
@@ -226,7 +226,7 @@ func (x *torture) write(ctx context.Context, n *locker, name, token string) bool
 func (x *torture) awaitProgress(within time.Duration, what string) {
 	x.t.Helper()
 	from := time.Since(x.began)
-	if err := await(within, func() error {
+	if err := await(timeLimit(within), func() error {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		for i := range 3 {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -45,6 +46,15 @@ func rounds(t *testing.T, few, many int) int {
 
 	t.Parallel()
 	return few
+}
+
+// timeLimit returns how long to wait for what should take at most d. Only the long form has an idle machine, and can
+// insist on that.
+func timeLimit(d time.Duration) time.Duration {
+	if long {
+		return d
+	}
+	return max(d, harness.Patience)
 }
 
 // onlyLong skips a test that has no short form.

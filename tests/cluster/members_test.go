@@ -58,7 +58,7 @@ func (n *node) member(id string) (m member, err error) {
 func (c *cluster) awaitJoined(n, of *node) string {
 	c.t.Helper()
 	var id string
-	c.must(await(40*time.Second, func() (err error) {
+	c.must(await(timeLimit(40*time.Second), func() (err error) {
 		if id, err = n.id(); err == nil {
 			_, err = of.member(id)
 		}
@@ -163,7 +163,7 @@ func TestNodeThatCannotJoinSaysWhy(t *testing.T) {
 	c.must(each(slices.Collect(maps.Values(strangers)), (*node).start))
 	for name, n := range strangers {
 		re := regexp.MustCompile(tests[name].want)
-		if err := await(20*time.Second, func() error {
+		if err := await(timeLimit(20*time.Second), func() error {
 			s, err := n.status()
 			if err != nil {
 				return err
@@ -211,7 +211,7 @@ func TestUnreachableMember(t *testing.T) {
 	n := c.joinTo([]*node{first}, func(n *node) { n.Advertise = nobody })
 	var problem string
 
-	_ = await(10*time.Second, func() error {
+	_ = await(timeLimit(10*time.Second), func() error {
 		s, err := first.status()
 		if err != nil {
 			return err
@@ -269,7 +269,7 @@ func TestClonedNodeDoesNotDisplaceMember(t *testing.T) {
 	c.must(original.start())
 	c.must(clone.start())
 	others := c.others(original, clone)
-	if err := await(60*time.Second, func() error {
+	if err := await(timeLimit(60*time.Second), func() error {
 		if s, err := clone.status(); err != nil || !s.Superseded {
 			return errors.Join(errors.New("the clone is not refused"), err)
 		}

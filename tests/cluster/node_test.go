@@ -253,7 +253,7 @@ type member struct {
 }
 
 // quick bounds questions about the state of a node, which it answers from what it knows.
-const quick = 4 * time.Second
+var quick = min(timeLimit(4*time.Second), patience)
 
 func (n *node) status() (*status, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), quick)
@@ -317,8 +317,9 @@ func (n *node) ready() error {
 
 // await looks again until f is content, for so long.
 func await(d time.Duration, f func() error) error {
+	const interval = 20 * time.Millisecond
 	began := time.Now()
-	tick := time.NewTicker(20 * time.Millisecond)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		err := f()
@@ -327,6 +328,11 @@ func await(d time.Duration, f func() error) error {
 		}
 		if time.Since(began) > d {
 			return fmt.Errorf("after %v: %w", d, err)
+		}
+
+		// The short form measures no times, so it saves processor time during a long wait.
+		if form == "short" {
+			tick.Reset(min(interval+time.Since(began)/10, 10*interval))
 		}
 		<-tick.C
 	}

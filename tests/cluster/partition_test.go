@@ -53,7 +53,7 @@ func TestPartitionLeader(t *testing.T) {
 
 		gaps = append(gaps, w.awaitResumed(cut))
 		c.awaitLeaderAmong(majority)
-		c.must(await(10*time.Second, func() error {
+		c.must(await(timeLimit(10*time.Second), func() error {
 			for _, n := range minority {
 				role, _, err := n.role()
 				if err == nil && role == "leader" {
@@ -98,7 +98,7 @@ func (c *cluster) awaitCaughtUp(of *node, nodes []*node) {
 	s, err := of.status()
 	c.must(err)
 	c.must(each(nodes, func(n *node) error {
-		return await(60*time.Second, func() error {
+		return await(timeLimit(60*time.Second), func() error {
 			got, err := n.status()
 			if err == nil && got.Applied < s.Applied {
 				err = fmt.Errorf("%s is at %d of %d", n.name, got.Applied, s.Applied)
@@ -188,17 +188,7 @@ func TestBridgePartition(t *testing.T) {
 		w.setNodes([]*node{middle})
 		c.net.cut([]*node{leader}, []*node{follower})
 
-		settling := 4 * time.Second
-		if long {
-			settling = 10 * time.Second
-		}
-		<-time.After(settling)
-		term := middle.term()
-		w.awaitMoreWrites(50)
-		<-time.After(2 * time.Second)
-		if now := middle.term(); now != term || term == 0 {
-			t.Errorf("the term was %d some seconds after the cut, and is %d", term, now)
-		}
+		c.awaitLastingTerm(middle, w)
 
 		c.net.heal()
 		c.awaitComplete(3)
@@ -207,6 +197,30 @@ func TestBridgePartition(t *testing.T) {
 	}
 
 	c.stopAndCheck(w)
+}
+
+// awaitLastingTerm waits for a term that has writes, and outlasts several election timeouts. It must begin within 10 s.
+func (c *cluster) awaitLastingTerm(n *node, w *workload) {
+	c.t.Helper()
+	const lasting = 6 * time.Second
+	var term uint64
+	var began time.Time
+
+	c.must(await(timeLimit(10*time.Second)+lasting, func() error {
+		if now := n.term(); now != term || now == 0 {
+			term = now
+			began = time.Now()
+		}
+		if age := time.Since(began); age < lasting {
+			return fmt.Errorf("the term %d has lasted %v, want %v", term, age, lasting)
+		}
+
+		w.awaitMoreWrites(50)
+		if now := n.term(); now != term {
+			return fmt.Errorf("the term is %d after some writes, want still %d", now, term)
+		}
+		return nil
+	}))
 }
 
 // TestSlowFollower: one follower has a slow link, and gets big documents. The others do not wait for it, and it

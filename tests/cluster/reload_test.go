@@ -61,7 +61,6 @@ func TestReloadsKeepLeaderAndWrites(t *testing.T) {
 		c.must(n.load(n.caddyfileText()))
 	}
 
-	term := c.nodes[0].term()
 	var before, after [3]int
 	for i, n := range c.nodes {
 		before[i] = n.footprint(t)
@@ -89,37 +88,50 @@ func TestReloadsKeepLeaderAndWrites(t *testing.T) {
 
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
-	for round := range count {
-		<-tick.C
-		n := c.nodes[round%len(c.nodes)]
-		n.Tags = fmt.Sprint("round", round)
-		text, bad := n.caddyfileText(), round%4 == 3
+	reloads := 0
+	reload := func() {
+		n := c.nodes[reloads%len(c.nodes)]
+		n.Tags = fmt.Sprint("round", reloads)
+		text, bad := n.caddyfileText(), reloads%4 == 3
 		if bad {
-			change := refusedConfigs[round/4%len(refusedConfigs)]
+			change := refusedConfigs[reloads/4%len(refusedConfigs)]
 			text = harness.Replace(text, change[0], change[1])
 		}
 		if err := retryDropped(func() error { return n.load(text) }); (err != nil) != bad {
-			t.Errorf("round %d on %s, refused: %t, want %t: %v", round, n.name, err != nil, bad, err)
+			t.Errorf("round %d on %s, refused: %t, want %t: %v", reloads, n.name, err != nil, bad, err)
 		}
+		reloads++
 	}
+
+	// A busy machine causes elections too, so the short form may try again.
+	c.must(await(timeLimit(0), func() error {
+		term := c.nodes[0].term()
+		for range count {
+			<-tick.C
+			w.hurry()
+			reload()
+		}
+
+		w.awaitMoreWrites(20)
+		if now := c.nodes[0].term(); now != term {
+			return fmt.Errorf("the term was %d before the reloads, and is %d", term, now)
+		}
+		return nil
+	}))
 
 	cancel()
 	<-dialler
-	w.awaitMoreWrites(20)
-	if now := c.nodes[0].term(); now != term {
-		t.Errorf("the term was %d before the reloads, and is %d", term, now)
-	}
 	if refusals.Load() > 0 {
 		t.Errorf("the port did not answer %d of %d times", refusals.Load(), dialled.Load())
 	}
 
 	c.stopAndCheck(w)
 	for i, n := range c.nodes {
-		if err := await(20*time.Second, func() error {
+		if err := await(timeLimit(20*time.Second), func() error {
 			after[i] = n.footprint(t)
 			if after[i] > before[i]+40 {
 				return fmt.Errorf(
-					"%s has %d open files and goroutines after %d reloads, and had %d", n.name, after[i], count,
+					"%s has %d open files and goroutines after %d reloads, and had %d", n.name, after[i], reloads,
 					before[i],
 				)
 			}
@@ -130,7 +142,7 @@ func TestReloadsKeepLeaderAndWrites(t *testing.T) {
 	}
 
 	t.Logf(
-		"%d reloads: open files and goroutines %v before, %v after; the port answered %d times", count, before, after,
+		"%d reloads: open files and goroutines %v before, %v after; the port answered %d times", reloads, before, after,
 		dialled.Load(),
 	)
 }

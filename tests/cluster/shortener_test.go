@@ -41,7 +41,7 @@ func TestShortenerExampleBlamesClientOnlyForBadLinks(t *testing.T) {
 	c.must(leader.kill())
 
 	// A write that is still sent to the dead leader has an unknown outcome, which is a 500.
-	c.must(await(patience, func() error {
+	c.must(await(harness.Patience, func() error {
 		return followers[0].checkNoLeaderError(http.MethodPut, "/api/v1/document/default/links/probe")
 	}))
 

@@ -31,12 +31,17 @@ func (w *workload) client(ctx context.Context) {
 	tick := time.NewTicker(w.pace)
 	defer tick.Stop()
 
+	var lastSent time.Time
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
+		if w.isResting() && time.Since(lastSent) < w.rest {
+			continue
+		}
+		lastSent = time.Now()
 
 		nodes := *w.nodes.Load()
 		n, key := nodes[rand.IntN(len(nodes))], hotKeys[rand.IntN(len(hotKeys))]

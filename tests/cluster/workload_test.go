@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // collection is where the workload writes its documents.
@@ -35,6 +37,8 @@ type workload struct {
 	t       testing.TB
 	nodes   atomic.Pointer[[]*node] // whom the clients ask
 	pace    time.Duration           // between two requests of a client
+	rest    time.Duration           // the same while the clients rest; see [workload.hurry]
+	hurried atomic.Int64            // the time of the last call of hurry
 	fresh   int                     // how many of a hundred requests are new documents
 	began   time.Time
 	cancel  context.CancelFunc
@@ -59,17 +63,17 @@ type span struct{ call, ack time.Duration }
 // hotKeys are the registers.
 var hotKeys = []string{"hot-0", "hot-1", "hot-2", "hot-3"}
 
-// startWorkload starts clients, about 200 requests a second together.
+// startWorkload starts clients, about 200 requests a second together, unless they rest.
 func startWorkload(t testing.TB, nodes []*node, clients int) *workload {
 	t.Helper()
 	return startPacedWorkload(t, nodes, clients, time.Duration(clients)*5*time.Millisecond)
 }
 
-// startPacedWorkload starts clients that each send one request per pace.
+// startPacedWorkload starts clients that each send one request per pace, unless they rest.
 func startPacedWorkload(t testing.TB, nodes []*node, clients int, pace time.Duration) *workload {
 	t.Helper()
 	w := &workload{
-		t: t, pace: pace, fresh: 40, began: time.Now(),
+		t: t, pace: pace, rest: time.Duration(clients) * 50 * time.Millisecond, fresh: 40, began: time.Now(),
 		documents: map[string]string{}, uncertain: map[string]bool{}, refusals: map[string]int{},
 	}
 	if clients > 10 { // so many at once on the registers are too hard to check
@@ -91,6 +95,17 @@ func startPacedWorkload(t testing.TB, nodes []*node, clients int, pace time.Dura
 func (w *workload) setNodes(nodes []*node) {
 	nodes = slices.Clone(nodes)
 	w.nodes.Store(&nodes)
+	w.hurry()
+}
+
+// hurry has the clients keep their pace for the next second. In the short form they rest otherwise, at about 20
+// requests a second together, to save processor time while a test waits for a timeout or a start.
+//
+// Waiting for writes and choosing nodes call it. A test does one of them before a fault, which so meets the full load.
+func (w *workload) hurry() { w.hurried.Store(int64(w.now())) }
+
+func (w *workload) isResting() bool {
+	return form == "short" && w.now()-time.Duration(w.hurried.Load()) > time.Second
 }
 
 // stop ends the clients when each has its answer.
@@ -106,14 +121,15 @@ func (w *workload) now() time.Duration { return time.Since(w.began) }
 // without any answer to a write between then and now.
 func (w *workload) awaitResumed(since time.Duration) time.Duration {
 	w.t.Helper()
-	timeout := time.AfterFunc(patience*3, func() {
+	defer w.hurry()
+	timeout := time.AfterFunc(harness.Patience, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.acked.Broadcast()
 	})
 	defer timeout.Stop()
 
-	late := w.now() + patience*3
+	late := w.now() + harness.Patience
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for {
@@ -121,7 +137,7 @@ func (w *workload) awaitResumed(since time.Duration) time.Duration {
 			return longestPause(w.acks, since, w.now())
 		}
 		if w.now() >= late {
-			w.t.Fatalf("no write was answered for %v", patience*3)
+			w.t.Fatalf("no write was answered for %v", harness.Patience)
 		}
 		w.acked.Wait()
 	}
@@ -133,7 +149,8 @@ func (w *workload) awaitMoreWrites(count int) {
 	w.mu.Lock()
 	have := len(w.acks)
 	w.mu.Unlock()
-	if err := await(patience*3, func() error {
+	if err := await(harness.Patience, func() error {
+		w.hurry()
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if got := len(w.acks) - have; got < count {
