@@ -1,12 +1,12 @@
 package harness
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime/pprof"
 	"time"
 )
@@ -45,6 +45,10 @@ func attachLeakProbe(cmd *exec.Cmd) (*leakProbe, error) {
 	return &leakProbe{trigger: triggerWriter, profile: profileReader}, nil
 }
 
+// leakedStack matches a record with a stack. The profile also counts Caddy's main goroutine, which ends in an empty
+// select statement, but gives it no stack.
+var leakedStack = regexp.MustCompile(`(?m)^\d+ @ 0x`)
+
 // check returns an error with the stacks of the leaked goroutines, if there are any. It works once.
 func (p *leakProbe) check() error {
 	if err := p.trigger.Close(); err != nil {
@@ -58,7 +62,10 @@ func (p *leakProbe) check() error {
 	if err != nil {
 		return fmt.Errorf("reading the profile of leaked goroutines: %w", err)
 	}
-	if !bytes.HasPrefix(profile, []byte("goroutineleak profile: total 0\n")) {
+	if len(profile) == 0 {
+		return errors.New("no profile of leaked goroutines")
+	}
+	if leakedStack.Match(profile) {
 		return fmt.Errorf("goroutines have leaked:\n%s", profile)
 	}
 	return nil
