@@ -26,7 +26,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func testPolicies(t *testing.T) *Policies {
+func testPolicies(t testing.TB) *Policies {
 	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
 	t.Cleanup(cancel)
 	return NewPolicies(ctx, nil, nil, nil)

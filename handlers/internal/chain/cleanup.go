@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -10,16 +11,20 @@ import (
 // cleanupPatience is how long a change waits for the Cleanup of a handler that it has removed.
 const cleanupPatience = 2 * time.Second
 
-// Destruct implements [caddy.Destructor]. Every node calls it while it applies a change, so a plugin's Cleanup must
-// neither stop the process nor keep later changes from taking effect.
+// Destruct implements [caddy.Destructor].
 func (p *part) Destruct() error {
 	cleaner, ok := p.handler.(caddy.CleanerUpper)
 	if !ok {
 		return nil
 	}
+	return CleanUp(p.ctx, cleaner)
+}
 
+// CleanUp calls the Cleanup of a handler; ctx is the context of its configuration. Every node does so while it applies
+// a change, so a plugin's Cleanup must neither stop the process nor keep later changes from taking effect.
+func CleanUp(ctx context.Context, cleaner caddy.CleanerUpper) error {
 	// When the configuration ends, the process may be about to exit. Wait as Caddy does for its own modules.
-	if p.ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return cleanUpRecovering(cleaner)
 	}
 

@@ -59,16 +59,17 @@ type Mirror struct {
 	to         *url.URL
 	sampleRate float64           // from 0 to 1
 	transport  http.RoundTripper // used with the option to
-	timeout    time.Duration
-	slots      chan struct{} // has a value for each copy in flight
+	slots      chan struct{}     // has a value for each copy in flight
 
 	routingTable func() *gateway.Table // returns nil if there is no gateway; nil for a step
 }
 
+// Timeout is how long a copy may be in flight, including the reading of its response.
+const Timeout = 30 * time.Second
+
 const (
 	requestsCounter    = "mirror_requests_total"
 	mirrorHeader       = "X-Dgate-Mirror"
-	mirrorTimeout      = 30 * time.Second
 	mirrorGrace        = 5 * time.Second // for copies that are in flight when the process ends
 	defaultMirrorBody  = 1 << 20
 	defaultConcurrency = 64
@@ -87,7 +88,7 @@ func init() {
 	caddy.OnExit(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorGrace)
 		defer cancel()
-		if left := awaitCopies(ctx); left > 0 {
+		if left := AwaitCopies(ctx); left > 0 {
 			caddy.Log().Named("http.handlers.dgate_mirror").Warn(
 				"mirrored requests were still in flight at exit", zap.Int64("copies", left),
 			)
@@ -95,8 +96,8 @@ func init() {
 	})
 }
 
-// awaitCopies waits until no copies are in flight. If ctx ends first, it returns how many are left.
-func awaitCopies(ctx context.Context) (left int64) {
+// AwaitCopies waits until no copies are in flight. If ctx ends first, it returns how many are left.
+func AwaitCopies(ctx context.Context) (left int64) {
 	for copiesInFlight.Load() > 0 {
 		select {
 		case <-copiesDrained:
@@ -166,7 +167,6 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	transport.MaxIdleConnsPerHost = m.Concurrency
 	m.transport = transport
 
-	m.timeout = mirrorTimeout
 	m.events = request.NewEventReporter(ctx, m.env.Site, m.env.Values)
 	m.logger = ctx.Logger()
 	m.slots = make(chan struct{}, m.Concurrency)
@@ -307,7 +307,7 @@ func (m *Mirror) takeSlot() bool {
 	}
 }
 
-// releaseSlot undoes takeSlot, and wakes awaitCopies after the last copy.
+// releaseSlot undoes takeSlot, and wakes AwaitCopies after the last copy.
 func (m *Mirror) releaseSlot() {
 	<-m.slots
 	if copiesInFlight.Add(-1) == 0 {
@@ -361,7 +361,7 @@ func (m *Mirror) send(
 ) {
 	defer m.releaseSlot()
 
-	ctx, cancel := context.WithTimeout(mirrored.Context(), m.timeout)
+	ctx, cancel := context.WithTimeout(mirrored.Context(), Timeout)
 	defer cancel()
 	res, err := transport.RoundTrip(mirrored.WithContext(ctx))
 	if err != nil {

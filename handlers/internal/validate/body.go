@@ -165,10 +165,10 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	}
 
 	if len(body) > memory.SmallBody {
-		if err := takeParser(r.Context()); err != nil {
+		if err := TakeParser(r.Context()); err != nil {
 			return 0, nil, err
 		}
-		defer returnParser()
+		defer ReturnParser()
 	}
 
 	switch media {

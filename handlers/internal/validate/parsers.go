@@ -15,11 +15,11 @@ import (
 //nolint:gochecknoglobals // all steps share the processors
 var busyParsers = sync.OnceValue(func() chan struct{} { return make(chan struct{}, runtime.GOMAXPROCS(0)) })
 
-// takeParser waits until a large body may be parsed. It fails only if the request ends first.
+// TakeParser waits until a large body may be parsed. It fails only if the request ends first.
 //
-// Until it calls returnParser, the caller must only compute. If it waited for the client or for a later step, which may
+// Until it calls ReturnParser, the caller must only compute. If it waited for the client or for a later step, which may
 // be another validate, requests could block each other.
-func takeParser(ctx context.Context) error {
+func TakeParser(ctx context.Context) error {
 	// A free parser takes precedence over the end of the request, which a client also causes by closing only its
 	// sending side.
 	select {
@@ -36,5 +36,5 @@ func takeParser(ctx context.Context) error {
 	}
 }
 
-// returnParser ends what [takeParser] has begun.
-func returnParser() { <-busyParsers() }
+// ReturnParser ends what [TakeParser] has begun.
+func ReturnParser() { <-busyParsers() }

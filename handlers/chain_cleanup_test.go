@@ -1,4 +1,4 @@
-package chain
+package handlers
 
 import (
 	"context"
@@ -7,16 +7,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 )
 
-// withCleanup is a policy that has a Cleanup.
-type withCleanup struct {
-	plain
-	cleanUp func()
-}
+// cleanupFunc is the Cleanup of a policy.
+type cleanupFunc func()
 
-func (p *withCleanup) Cleanup() error {
-	p.cleanUp()
+func (f cleanupFunc) Cleanup() error {
+	f()
 	return nil
 }
 
@@ -26,7 +25,7 @@ func TestFaultyCleanupIsContained(t *testing.T) {
 
 	for _, tt := range []struct {
 		name       string
-		cleanUp    func()
+		cleanUp    cleanupFunc
 		configEnds bool
 		want       string
 		wantWait   time.Duration
@@ -34,7 +33,7 @@ func TestFaultyCleanupIsContained(t *testing.T) {
 		{"quick", func() {}, false, "<nil>", 0},
 		{"panic during a change", faulty, false, "panicked: no connection", 0},
 		{"panic at exit", faulty, true, "panicked: no connection", 0},
-		{"slow during a change", slow, false, "continues in the background", cleanupPatience},
+		{"slow during a change", slow, false, "continues in the background", 2 * time.Second},
 		{"slow at exit", slow, true, "<nil>", time.Minute},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -46,7 +45,7 @@ func TestFaultyCleanupIsContained(t *testing.T) {
 				}
 
 				began := time.Now()
-				got := fmt.Sprint((&part{handler: &withCleanup{cleanUp: tt.cleanUp}, ctx: ctx}).Destruct())
+				got := fmt.Sprint(chain.CleanUp(ctx, tt.cleanUp))
 				if waited := time.Since(began); !strings.Contains(got, tt.want) || waited != tt.wantWait {
 					t.Errorf("got %q after %s, want %q after %s", got, waited, tt.want, tt.wantWait)
 				}

@@ -1,12 +1,13 @@
-package streamwatch
+package handlers
 
 import (
 	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,13 +15,14 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/streamwatch"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // lifetime is a credential that expires after a duration.
 type lifetime time.Duration
 
-func (l lifetime) Follow(s *Stream) { s.ExpireAt(time.Now().Add(time.Duration(l))) }
+func (l lifetime) Follow(s *streamwatch.Stream) { s.ExpireAt(time.Now().Add(time.Duration(l))) }
 
 func TestOnlyStreamsEnd(t *testing.T) {
 	const atExpiry, atNextWrite, finished = time.Minute, 10 * time.Minute, time.Hour
@@ -64,7 +66,7 @@ func TestOnlyStreamsEnd(t *testing.T) {
 			began := time.Now()
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.Header = tt.header
-			err := new(Watch).Serve(httptest.NewRecorder(), r, next, lifetime(atExpiry))
+			err := new(streamwatch.Watch).Serve(httptest.NewRecorder(), r, next, lifetime(atExpiry))
 			if got := time.Since(began); got != tt.want {
 				t.Errorf("%s: ended after %s with the error %v, want %s", name, got, err, tt.want)
 			}
@@ -89,8 +91,9 @@ func TestExpiryInterruptsWaitForQuietClient(t *testing.T) {
 		})
 
 		began := time.Now()
-		err := new(Watch).Serve(httptest.NewRecorder(), r, next, lifetime(time.Minute))
-		if got := time.Since(began); got != time.Minute || !errors.Is(err, errExpired) {
+		err := new(streamwatch.Watch).Serve(httptest.NewRecorder(), r, next, lifetime(time.Minute))
+		hasExpired := strings.Contains(fmt.Sprint(err), "have expired")
+		if got := time.Since(began); got != time.Minute || !hasExpired {
 			t.Errorf("a bidirectional call ended after %s with the error %v, want a minute and its expiry", got, err)
 		}
 	})
@@ -99,7 +102,7 @@ func TestExpiryInterruptsWaitForQuietClient(t *testing.T) {
 // countedChecks is a credential that is never revoked.
 type countedChecks chan struct{}
 
-func (c countedChecks) Follow(s *Stream) {
+func (c countedChecks) Follow(s *streamwatch.Stream) {
 	s.EndOnRevocation(func(context.Context) error {
 		c <- struct{}{}
 		return nil
@@ -110,12 +113,12 @@ func TestChecksEndWithTheStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := httptest.NewRequest(http.MethodConnect, "/", nil)
 		next := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
-			time.Sleep(3*RecheckInterval + RecheckInterval/2)
+			time.Sleep(3*streamwatch.RecheckInterval + streamwatch.RecheckInterval/2)
 			return nil
 		})
 
 		checks := make(countedChecks, 100)
-		err := new(Watch).Serve(httptest.NewRecorder(), r, next, checks)
+		err := new(streamwatch.Watch).Serve(httptest.NewRecorder(), r, next, checks)
 		time.Sleep(time.Minute)
 		if len(checks) != 3 || err != nil {
 			t.Errorf("got %d checks and the error %v, want 3 and none", len(checks), err)
@@ -123,7 +126,7 @@ func TestChecksEndWithTheStream(t *testing.T) {
 	})
 }
 
-func TestOrdinaryRequestAllocatesNothing(t *testing.T) {
+func TestWatchOfOrdinaryRequestAllocatesNothing(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.Header.Set("Accept", "*/*")
 	w := httpwriter.Discard{"Content-Type": {"application/json"}}
@@ -133,9 +136,9 @@ func TestOrdinaryRequestAllocatesNothing(t *testing.T) {
 		return nil
 	})
 
-	watch := new(Watch)
+	watch := new(streamwatch.Watch)
 	serve := func() {
-		*watch = Watch{}
+		*watch = streamwatch.Watch{}
 		_ = watch.Serve(w, r, next, lifetime(0)) // next does not fail
 	}
 	if got := testing.AllocsPerRun(100, serve); got != 0 {

@@ -1,28 +1,24 @@
-package chain
+package handlers
 
 import (
 	"encoding/json"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/directives"
-	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
-
-func init() {
-	policy.Register(cors.Spec())
-	policy.Register(directives.Spec())
-}
 
 func TestCacheSafeSteps(t *testing.T) {
 	check := func(spec policy.Spec, options any, when string, want bool) {
 		t.Helper()
 		data, _ := json.Marshal(options)
 		_, _, err := spec.Decode(new(policy.Env), data)
-		traits := policyinfo.TraitsOf(spec.Name, data)
-		if got := mayFollowCache(&traits, when); err != nil || got != want {
-			t.Errorf("%s when %q: got %v, %v", data, when, got, err)
+		step := resource.Step{Policy: spec.Name, Options: data, When: when}
+		if got := !chain.Describe(step, policy.LintContext{}).BypassesCache; err != nil || got != want {
+			t.Errorf("%s when %q may follow a cache: got %t and the error %v, want %t", data, when, got, err, want)
 		}
 	}
 

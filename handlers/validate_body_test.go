@@ -1,16 +1,14 @@
-package validate
+package handlers
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 )
 
-func TestDuplicateMembers(t *testing.T) {
-	schema, err := newPartSchema("body", "body", []byte("true"), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestValidateDuplicateMembers(t *testing.T) {
+	v := mustLoadValidate(t, "body: true")
 
 	var many strings.Builder // the decoder keeps the names of a large object in another way
 	for i := range 200 {
@@ -30,41 +28,38 @@ func TestDuplicateMembers(t *testing.T) {
 		`{"a": "\"a\": 1", "b": ["b", "b"]}`:  "none",
 		`{"half": "\ud800", "huge": 1e99999}`: "none",
 	} {
-		want := []violation{{"body", fmt.Sprintf("must not have %q twice in an object", duplicate)}}
+		want := fmt.Sprintf("400 [{body must not have %q twice in an object}]", duplicate)
 		if duplicate == "none" {
-			want = nil
+			want = ""
 		}
-		if got := schema.checkJSON([]byte(body)); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%.60s: got %v, want %v", body, got, want)
+		if got := sendToValidate(t, v, "POST", "/", body, "Content-Type", "application/json"); got != want {
+			t.Errorf("%.60s: got %q, want %q", body, got, want)
 		}
 	}
 }
 
-// BenchmarkJSONBody checks a valid list of about 200 KB.
-func BenchmarkJSONBody(b *testing.B) {
-	schema, err := newPartSchema("body", "body", []byte(`{"type": "array", "items": {
+// BenchmarkValidateJSONBody checks a valid list of about 200 KB.
+func BenchmarkValidateJSONBody(b *testing.B) {
+	v := mustLoadValidate(b, `{"body": {"type": "array", "items": {
 		"type": "object", "required": ["id", "name"], "properties": {
 			"id": {"type": "integer"}, "name": {"type": "string", "maxLength": 100}, "price": {"type": "number"},
 			"active": {"type": "boolean"}, "tags": {"type": "array", "items": {"type": "string"}},
 			"owner": {"type": "object", "properties": {"id": {"type": "integer"}, "email": {"type": "string"}}}
 		}
-	}}`), false)
-	if err != nil {
-		b.Fatal(err)
-	}
+	}}}`)
 
 	items := make([]string, 1200)
 	for i := range items {
 		items[i] = fmt.Sprintf(`{"id":%d,"name":"Item %[1]d","price":%[1]d.5,"active":true,"tags":["new","sale"],`+
 			`"owner":{"id":%[1]d,"email":"user%[1]d@example.com"},"note":"Ships within three days."}`, i)
 	}
-	body := []byte("[" + strings.Join(items, ",") + "]")
+	body := "[" + strings.Join(items, ",") + "]"
 
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if violations := schema.checkJSON(body); violations != nil {
-			b.Fatal(violations)
+		if err := postJSON(b.Context(), body, v); !errors.Is(err, errPassed) {
+			b.Fatalf("got %v, want the request to pass", err)
 		}
 	}
 }

@@ -1,9 +1,11 @@
-package ratelimit
+package handlers
 
 import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -12,11 +14,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 )
 
-func newConcurrency(t testing.TB, env *policy.Env, limit int) *Concurrency {
+func newConcurrency(t testing.TB, env *policy.Env, limit int) *ratelimit.Concurrency {
 	t.Helper()
-	c := &Concurrency{Limit: limit, env: env}
+	c := ratelimit.ConcurrencySpec().New(env).(*ratelimit.Concurrency)
+	c.Limit = limit
 	if err := c.Provision(caddy.Context{Context: t.Context()}); err != nil {
 		t.Fatal(err)
 	}
@@ -26,13 +30,13 @@ func newConcurrency(t testing.TB, env *policy.Env, limit int) *Concurrency {
 func requestOf(user string) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, "/", http.NoBody)
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), httptest.NewRecorder(), new(caddyhttp.Server))
-	policy.Authenticate(r, new(Concurrency), map[string]string{"sub": user})
+	policy.Authenticate(r, new(ratelimit.Concurrency), map[string]string{"sub": user})
 	return r
 }
 
 func succeed(http.ResponseWriter, *http.Request) error { return nil }
 
-// A slot is freed exactly once: afterwards, the client has as many as before, and no entry when it is idle.
+// A slot is freed exactly once: afterwards, the client has as many as before.
 func TestSlotIsFreedOnce(t *testing.T) {
 	for name, end := range map[string]caddyhttp.HandlerFunc{
 		"response": succeed,
@@ -60,11 +64,29 @@ func TestSlotIsFreedOnce(t *testing.T) {
 			if err != nil || request.StatusOf(third) != http.StatusTooManyRequests {
 				t.Errorf("the second request got %v, and the third %v", err, third)
 			}
-			if len(c.slots.taken) != 0 {
-				t.Errorf("an idle client has the entries %v", c.slots.taken)
-			}
 		})
 	}
+}
+
+func TestIdleClientsTakeNoMemory(t *testing.T) {
+	c := newConcurrency(t, &policy.Env{Values: new(sync.Map)}, 1)
+	r := requestOf("")
+	w := httptest.NewRecorder()
+
+	const clients = 100_000
+	before := liveHeap()
+	for client := range clients {
+		policy.Authenticate(r, c, map[string]string{"sub": strconv.Itoa(client)})
+		if err := c.ServeHTTP(w, r, caddyhttp.HandlerFunc(succeed)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// An entry would take at least 24 bytes.
+	if perClient := (liveHeap() - before) / clients; perClient > 8 {
+		t.Errorf("an idle client takes %.0f bytes, want none", perClient)
+	}
+	runtime.KeepAlive(c)
 }
 
 func TestStepsWithOneCountTakeOneSlot(t *testing.T) {

@@ -1,7 +1,6 @@
-package validate
+package handlers
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,43 +16,54 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/validate"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// load provisions the policy with options in YAML.
-func load(options string) (*Validate, policy.Traits, error) {
+// loadValidate provisions the policy validate with options in YAML.
+func loadValidate(options string) (*validate.Validate, policy.Traits, error) {
 	data, err := manifest.ToJSON([]byte(options))
 	if err != nil {
 		return nil, policy.Traits{}, err
 	}
-	handler, traits, err := Spec().Decode(new(policy.Env), data)
+	handler, traits, err := validate.Spec().Decode(new(policy.Env), data)
 	if err != nil {
 		return nil, traits, err
 	}
-	return handler.(*Validate), traits, handler.(*Validate).Provision(caddy.Context{})
+	return handler.(*validate.Validate), traits, handler.(*validate.Validate).Provision(caddy.Context{})
 }
 
-func mustLoad(t *testing.T, options string) *Validate {
+func mustLoadValidate(t testing.TB, options string) *validate.Validate {
 	t.Helper()
-	v, _, err := load(options)
+	v, _, err := loadValidate(options)
 	if err != nil {
 		t.Fatalf("%s: %v", options, err)
 	}
 	return v
 }
 
-// send returns "" if a request reaches the upstream with its body, and else the status and the violations.
-func send(t *testing.T, v *Validate, method, target, body string, header ...string) string {
+// sendToValidate sends a request with pairs of header names and values. See [violationsOf] for the result.
+func sendToValidate(t *testing.T, v *validate.Validate, method, target, body string, header ...string) string {
 	t.Helper()
-	r, w := httptest.NewRequest(method, target, strings.NewReader(body)), httptest.NewRecorder()
+	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
+	return violationsOf(t, v, caddyhttp.PrepareRequest(r, caddy.NewReplacer(), nil, nil), body)
+}
 
+// violationsOf returns "" if a request reaches the upstream with its body, and else the status and the violations.
+func violationsOf(t *testing.T, v *validate.Validate, r *http.Request, body string) string {
+	t.Helper()
+	w := httptest.NewRecorder()
 	err := v.ServeHTTP(
-		w, caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil),
+		w, r,
 		caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
 			if got, _ := io.ReadAll(r.Body); string(got) != body {
 				t.Errorf("the upstream got %q, not %q", got, body)
@@ -68,7 +78,9 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 	if w.Code == http.StatusOK {
 		return ""
 	}
-	var problem struct{ Errors []violation }
+	var problem struct {
+		Errors []struct{ Field, Problem string }
+	}
 	if err := json.Unmarshal(w.Body.Bytes(), &problem); err != nil {
 		t.Fatal(err)
 	}
@@ -76,8 +88,8 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 	return fmt.Sprint(w.Code, " ", problem.Errors)
 }
 
-// expect checks a result of send: want is a part of it, or "" for a request that passes.
-func expect(t *testing.T, what, got, want string) {
+// expectViolations checks a result of sendToValidate: want is a part of it, or "" for a request that passes.
+func expectViolations(t *testing.T, what, got, want string) {
 	t.Helper()
 	if !strings.Contains(got, want) {
 		t.Errorf("validating %.200s = %q, want it to contain %q", what, got, want)
@@ -87,7 +99,7 @@ func expect(t *testing.T, what, got, want string) {
 	}
 }
 
-func TestQuery(t *testing.T) {
+func TestValidateQuery(t *testing.T) {
 	for options, queries := range map[string]map[string]string{
 		`query: {$defs: {n: {type: integer}}, allOf: [{properties: {a: {$ref: "#/$defs/n"}, b: {anyOf: [{type: boolean}, {type: "null"}]}, c: {items: {enum: [1, 2]}, type: array}}}]}`: {
 			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be",
@@ -134,15 +146,15 @@ func TestQuery(t *testing.T) {
 			`j={"a":1}&j={}`: "must be given once",
 		},
 	} {
-		v := mustLoad(t, options)
+		v := mustLoadValidate(t, options)
 		for query, want := range queries {
-			expect(t, options+" "+query, send(t, v, "GET", "/?"+query, ""), want)
+			expectViolations(t, options+" "+query, sendToValidate(t, v, "GET", "/?"+query, ""), want)
 		}
 	}
 }
 
-// serialize writes a list, or the names and values of an object, as the specification of a style says.
-func serialize(style string, explode, isObject bool, items []string) url.Values {
+// serializeStyle writes a list, or the names and values of an object, as the specification of a style says.
+func serializeStyle(style string, explode, isObject bool, items []string) url.Values {
 	joined := items
 	if explode && isObject {
 		joined = nil
@@ -189,14 +201,45 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 	return url.Values{"v": {text}}
 }
 
+// requestWithFields returns a request that has fields in one of its parts. The path and the headers have only v.
+func requestWithFields(part string, fields url.Values) *http.Request {
+	r := httptest.NewRequest(http.MethodGet, "/", nil)
+	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), nil, nil)
+
+	switch part {
+	case "query":
+		r.URL.RawQuery = fields.Encode()
+	case "headers":
+		r.Header["V"] = fields["v"]
+	case "cookies":
+		r.Header.Set("Cookie", strings.ReplaceAll(fields.Encode(), "&", "; "))
+	case "path":
+		routing := router.Match{
+			Route: &router.Route{Resource: &resource.Route{Paths: []string{"/{v}"}}},
+			Path:  "/" + url.PathEscape(fields.Get("v")),
+		}
+		request.StateOf(r).Chain = &request.Chain{
+			Match: gateway.Match{Routing: routing}, Params: new(router.ParamReader),
+		}
+	}
+	return r
+}
+
 // Every style decodes to the value that was serialized.
-func TestStylesRoundTrip(t *testing.T) {
+func TestValidateStylesRoundTrip(t *testing.T) {
+	stylesByPart := map[string][]string{
+		"query":   {"form", "spaceDelimited", "pipeDelimited", "tabDelimited", "deepObject"},
+		"path":    {"simple", "label", "matrix", "spaceDelimited", "pipeDelimited", "tabDelimited"},
+		"headers": {"simple", "spaceDelimited", "pipeDelimited", "tabDelimited"},
+		"cookies": {"form"},
+	}
+
 	random := seedtest.Rand(1, 2)
 	for _, part := range []string{"query", "path", "headers", "cookies"} {
 		for _, style := range stylesByPart[part] {
 			for i := range 20 {
 				explode, isObject := i%2 == 0, i%4 < 2 || style == "deepObject"
-				if style == "json" || (explode && strings.HasSuffix(style, "Delimited")) {
+				if explode && strings.HasSuffix(style, "Delimited") {
 					continue
 				}
 
@@ -213,50 +256,51 @@ func TestStylesRoundTrip(t *testing.T) {
 					items = append(items, fmt.Sprint(value))
 				}
 
-				want, _ := json.Marshal(object{"v": list})
+				want, _ := json.Marshal(map[string]any{"v": list})
 				if isObject {
 					schema = `{type: object, additionalProperties: {type: integer}}`
-					want, _ = json.Marshal(object{"v": members})
+					want, _ = json.Marshal(map[string]any{"v": members})
 				}
 
-				v := mustLoad(t, fmt.Sprintf(
-					`{%s: {properties: {v: %s}}, styles: {%[1]s.v: {style: %[3]s, explode: %t}}}`, part, schema, style,
-					explode,
-				))
-				fields := serialize(style, explode, isObject, items)
-				s := map[string]*partSchema{
-					"query": v.query, "path": v.path, "headers": v.headers, "cookies": v.cookies,
-				}[part]
-				if got := s.decode(fields, nil); !bytes.Equal(got.data, want) || got.violations != nil {
-					t.Errorf(
-						"%s, %s, explode %t, %v: got %s %v, want %s", part, style, explode, fields, got.data,
-						got.violations, want,
-					)
+				// With const, the schema accepts nothing but the value that was serialized.
+				options := fmt.Sprintf(
+					`{%s: {const: %s, properties: {v: %s}}, styles: {%[1]s.v: {style: %[4]s, explode: %t}}}`,
+					part, want, schema, style, explode,
+				)
+				v := mustLoadValidate(t, options)
+				fields := serializeStyle(style, explode, isObject, items)
+				if got := violationsOf(t, v, requestWithFields(part, fields), ""); got != "" {
+					t.Errorf("%s: %v got %s, want it to pass", options, fields, got)
+				}
+				if got := violationsOf(t, v, requestWithFields(part, nil), ""); got == "" {
+					t.Errorf("%s: a request without the value passes, want a violation", options)
 				}
 			}
 		}
 	}
 }
 
-func TestHeadersAndCookies(t *testing.T) {
-	v := mustLoad(
+func TestValidateHeadersAndCookies(t *testing.T) {
+	v := mustLoadValidate(
 		t, `{headers: {properties: {X-IDs: {type: array, items: {type: integer}}}}, styles: {headers.x-ids: {}},
 		cookies: {required: [n], properties: {n: {type: integer}, s: {maxLength: 3}}}}`,
 	)
 
-	expect(t, "valid", send(t, v, "GET", "/", "", "X-Ids", "1, 2", "X-Ids", "3", "Cookie", `a=b; n="1"; s=a%20b`), "")
-	expect(
-		t, "item", send(t, v, "GET", "/", "", "X-Ids", "1,x", "Cookie", "n=1"), "headers.X-IDs[1] must be an integer",
-	)
-	expect(t, "missing", send(t, v, "GET", "/", ""), "cookies.n is required")
-	expect(
-		t, "one that net/http skips", send(t, v, "GET", "/", "", "Cookie", `n=1; s=a"b\c`),
-		"cookies.s must have at most",
-	)
+	got := sendToValidate(t, v, "GET", "/", "", "X-Ids", "1, 2", "X-Ids", "3", "Cookie", `a=b; n="1"; s=a%20b`)
+	expectViolations(t, "valid", got, "")
+
+	got = sendToValidate(t, v, "GET", "/", "", "X-Ids", "1,x", "Cookie", "n=1")
+	expectViolations(t, "item", got, "headers.X-IDs[1] must be an integer")
+
+	got = sendToValidate(t, v, "GET", "/", "")
+	expectViolations(t, "missing", got, "cookies.n is required")
+
+	got = sendToValidate(t, v, "GET", "/", "", "Cookie", `n=1; s=a"b\c`)
+	expectViolations(t, "one that net/http skips", got, "cookies.s must have at most")
 }
 
-func TestContent(t *testing.T) {
-	v := mustLoad(t, `{max_body: 400, styles: {body.tags: {explode: false}},
+func TestValidateContent(t *testing.T) {
+	v := mustLoadValidate(t, `{max_body: 400, styles: {body.tags: {explode: false}},
 		body: {required: [n], properties: {n: {type: integer}, tags: {type: array, items: {enum: [a, b]}}, note: {maxLength: 3},
 			meta: {type: object, required: [k]}, file: {type: string, format: binary}}},
 		content: {application/x-www-form-urlencoded: body, multipart/form-data: body, text/json: body, "image/*": true, application/json-patch+json: {type: array}}}`)
@@ -307,31 +351,30 @@ func TestContent(t *testing.T) {
 		{multi + "; charset=ISO-8859-1", form(n, "note\r\n\r\né"), "body.note must have the charset UTF-8"},
 		{multi, form(n, "note\r\nContent-Type: text/plain; charset=utf-7\r\n\r\na"), "body.note must have the charset"},
 	} {
-		expect(t, tt.media+" "+tt.body, send(t, v, "POST", "/", tt.body, "Content-Type", tt.media), tt.want)
+		got := sendToValidate(t, v, "POST", "/", tt.body, "Content-Type", tt.media)
+		expectViolations(t, tt.media+" "+tt.body, got, tt.want)
 	}
 
-	expect(
-		t, "two types", send(t, v, "POST", "/", "{}", "Content-Type", "image/png", "Content-Type", "application/json"),
-		"415",
-	)
-	expect(t, "DELETE", send(t, v, "DELETE", "/", ""), "")
-	expect(
-		t, "DELETE with openapi", send(t, mustLoad(t, `{body: {}, openapi: true}`), "DELETE", "/", ""),
-		"body is required",
-	)
+	got := sendToValidate(t, v, "POST", "/", "{}", "Content-Type", "image/png", "Content-Type", "application/json")
+	expectViolations(t, "two types", got, "415")
+	expectViolations(t, "DELETE", sendToValidate(t, v, "DELETE", "/", ""), "")
+
+	withOpenAPI := mustLoadValidate(t, `{body: {}, openapi: true}`)
+	expectViolations(t, "DELETE with openapi", sendToValidate(t, withOpenAPI, "DELETE", "/", ""), "body is required")
 }
 
-func TestContentEncoding(t *testing.T) {
-	v := mustLoad(t, `body: {required: [n]}`)
+func TestValidateContentEncoding(t *testing.T) {
+	v := mustLoadValidate(t, `body: {required: [n]}`)
 	for coding, want := range map[string]string{
 		"identity": "", "Identity": "", "UTF-8": "", "identity, gzip": "415 [{headers.content-encoding", "other": "415",
 	} {
-		got := send(t, v, "POST", "/", `{"n": 1}`, "Content-Type", "application/json", "Content-Encoding", coding)
-		expect(t, coding, got, want)
+		header := []string{"Content-Type", "application/json", "Content-Encoding", coding}
+		got := sendToValidate(t, v, "POST", "/", `{"n": 1}`, header...)
+		expectViolations(t, coding, got, want)
 	}
 }
 
-func TestOpenAPIDialect(t *testing.T) {
+func TestValidateOpenAPIDialect(t *testing.T) {
 	const pets = `Cat: {allOf: [{$ref: "#/$defs/Pet"}, {properties: {lives: {type: integer}}}]}, Dog: {allOf: [{$ref: "#/$defs/Pet"}, {required: [bark]}]}`
 	for schema, bodies := range map[string]map[string]string{
 		`{type: string, enum: [a], nullable: true}`: {
@@ -385,22 +428,21 @@ func TestOpenAPIDialect(t *testing.T) {
 			`{"ip": "+1.2.3.4"}`: "format ipv4",
 		},
 	} {
-		v := mustLoad(t, "{openapi: true, body: "+schema+"}")
+		v := mustLoadValidate(t, "{openapi: true, body: "+schema+"}")
 		for body, want := range bodies {
-			expect(t, schema+" "+body, send(t, v, "POST", "/", body, "Content-Type", "application/json"), want)
+			got := sendToValidate(t, v, "POST", "/", body, "Content-Type", "application/json")
+			expectViolations(t, schema+" "+body, got, want)
 		}
 	}
 
-	plain := mustLoad(
+	plain := mustLoadValidate(
 		t, `body: {required: [id], properties: {id: {readOnly: true}, a: {type: string, nullable: true}}}`,
 	)
-	expect(
-		t, "without the option", send(t, plain, "POST", "/", `{"a": null}`, "Content-Type", "application/json"),
-		"[{body.a must be a string} {body.id is required}]",
-	)
+	got := sendToValidate(t, plain, "POST", "/", `{"a": null}`, "Content-Type", "application/json")
+	expectViolations(t, "without the option", got, "[{body.a must be a string} {body.id is required}]")
 }
 
-func TestInvalidOptions(t *testing.T) {
+func TestValidateInvalidOptions(t *testing.T) {
 	for options, want := range map[string]string{
 		`body: {pattern: "(?=a)"}`:                                         "ECMAScript patterns need openapi: true",
 		`{openapi: true, body: {properties: {a: {pattern: "("}}}}`:         "body.properties.a.pattern must be a regular expression",
@@ -414,13 +456,13 @@ func TestInvalidOptions(t *testing.T) {
 		`{query: {properties: {a: {}}}, styles: {query.a: {style: from}}}`: "did you mean form?",
 		`{query: {properties: {a: {}}}, styles: {query.a: {stile: form}}}`: `styles["query.a"] must be an object with style`,
 	} {
-		if _, _, err := load(options); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := loadValidate(options); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", options, err, want)
 		}
 	}
 }
 
-func TestLint(t *testing.T) {
+func TestValidateLint(t *testing.T) {
 	for options, want := range map[string]string{
 		`body: {nullable: true}`:                   "ignores body.nullable: add \"null\" to type instead, or set openapi: true",
 		`body: {discriminator: {propertyName: a}}`: "it needs openapi: true",
@@ -431,15 +473,15 @@ func TestLint(t *testing.T) {
 		`path: {properties: {n: {maximum: 9}}}`:                            "is a string unless",
 		`query: {properties: {n: {type: integer, oneOf: [{maximum: 9}]}}}`: "",
 	} {
-		v := mustLoad(t, options)
+		v := mustLoadValidate(t, options)
 		v.MaxBody = 0 // steps are linted before they get their defaults
-		expect(t, options, strings.Join(v.Lint(policy.LintContext{}), "\n"), want)
+		expectViolations(t, options, strings.Join(v.Lint(policy.LintContext{}), "\n"), want)
 	}
 }
 
-func TestTraits(t *testing.T) {
+func TestValidateTraits(t *testing.T) {
 	for _, option := range []string{"max_body: 1", "path: {}", "cookies: {}"} {
-		_, traits, err := load("{body: {}, " + option + "}")
+		_, traits, err := loadValidate("{body: {}, " + option + "}")
 		if err != nil {
 			t.Errorf("loading the option %s: %v", option, err)
 			continue
@@ -451,8 +493,8 @@ func TestTraits(t *testing.T) {
 	}
 }
 
-func TestCaddyfile(t *testing.T) {
-	var v Validate
+func TestValidateCaddyfile(t *testing.T) {
+	var v validate.Validate
 	err := v.UnmarshalCaddyfile(caddyfile.NewTestDispenser(
 		"dgate_validate {\nopenapi\ncookies `{\"required\":[\"a\"]}`\ncontent image/*\n" +
 			"content text/json body\nstyles `{\"query.a\": {\"explode\": false}}`\n}",

@@ -1,4 +1,4 @@
-package mirror
+package handlers
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/mirror"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
@@ -37,7 +38,7 @@ func startMirrorTarget(t *testing.T, answer http.HandlerFunc) (url string, copie
 	return server.URL, all
 }
 
-func newMirror(t *testing.T, m *Mirror) *Mirror {
+func newMirror(t *testing.T, m *mirror.Mirror) *mirror.Mirror {
 	t.Helper()
 	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
 	t.Cleanup(cancel)
@@ -48,7 +49,7 @@ func newMirror(t *testing.T, m *Mirror) *Mirror {
 }
 
 // sendThroughMirror sends a request through a mirror, to an upstream that changes the request after it has read it.
-func sendThroughMirror(t *testing.T, m *Mirror, r *http.Request) *gateway.RouteStats {
+func sendThroughMirror(t *testing.T, m *mirror.Mirror, r *http.Request) *gateway.RouteStats {
 	t.Helper()
 	w := httptest.NewRecorder()
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil)
@@ -69,7 +70,7 @@ func sendThroughMirror(t *testing.T, m *Mirror, r *http.Request) *gateway.RouteS
 	return stats
 }
 
-func newRequest(method, target, body string) *http.Request {
+func requestToMirror(method, target, body string) *http.Request {
 	r := httptest.NewRequestWithContext(context.Background(), method, target, strings.NewReader(body))
 	r.Header.Set("X", "y")
 	return r
@@ -77,27 +78,27 @@ func newRequest(method, target, body string) *http.Request {
 
 func TestMirror(t *testing.T) {
 	to, copies := startMirrorTarget(t, nil)
-	m := newMirror(t, &Mirror{To: to + "/base/", MaxBody: 10})
+	m := newMirror(t, &mirror.Mirror{To: to + "/base/", MaxBody: 10})
 	for _, tt := range []struct{ method, target, body, want string }{
 		{"GET", "/a%2Fb/c?d=e", "", `GET /base/a%2Fb/c?d=e truey ""`},
 		{"POST", "/", "0123456789", `POST /base/ truey "0123456789"`},
 	} {
-		sendThroughMirror(t, m, newRequest(tt.method, tt.target, tt.body))
+		sendThroughMirror(t, m, requestToMirror(tt.method, tt.target, tt.body))
 		if got := <-copies; got != tt.want {
 			t.Errorf("got  %s\nwant %s", got, tt.want)
 		}
 	}
 
-	if stats := sendThroughMirror(t, m, newRequest("POST", "/large", "0123456789a")); droppedCopies(stats) != 1 {
+	if stats := sendThroughMirror(t, m, requestToMirror("POST", "/large", "0123456789a")); droppedCopies(stats) != 1 {
 		t.Error("a body that is too large was not left out")
 	}
-	again := newRequest("GET", "/again", "")
+	again := requestToMirror("GET", "/again", "")
 	again.Header.Set("X-Dgate-Mirror", "true")
 	sendThroughMirror(t, m, again)
 
-	none := newMirror(t, &Mirror{To: to, Share: "0.0000000001%"})
-	sendThroughMirror(t, none, newRequest("GET", "/share", ""))
-	sendThroughMirror(t, m, newRequest("GET", "/last", ""))
+	none := newMirror(t, &mirror.Mirror{To: to, Share: "0.0000000001%"})
+	sendThroughMirror(t, none, requestToMirror("GET", "/share", ""))
+	sendThroughMirror(t, m, requestToMirror("GET", "/last", ""))
 	if got := <-copies; !strings.Contains(got, "/last") {
 		t.Errorf("there is a copy of %s", got)
 	}
@@ -108,10 +109,10 @@ func TestMirrorIsBounded(t *testing.T) {
 	finish := make(chan struct{})
 	to, copies := startMirrorTarget(t, func(http.ResponseWriter, *http.Request) { <-finish })
 	defer close(finish)
-	m := newMirror(t, &Mirror{To: to, Concurrency: 2})
+	m := newMirror(t, &mirror.Mirror{To: to, Concurrency: 2})
 
 	for i := range 4 {
-		stats := sendThroughMirror(t, m, newRequest("GET", "/", ""))
+		stats := sendThroughMirror(t, m, requestToMirror("GET", "/", ""))
 		if dropped := droppedCopies(stats) == 1; dropped != (i >= 2) {
 			t.Errorf("copy %d: dropped is %v", i, dropped)
 		}
@@ -125,16 +126,16 @@ func TestMirrorIsBounded(t *testing.T) {
 func TestMirrorAtExit(t *testing.T) {
 	finish := make(chan struct{})
 	to, arrived := startMirrorTarget(t, func(http.ResponseWriter, *http.Request) { <-finish })
-	sendThroughMirror(t, newMirror(t, &Mirror{To: to}), newRequest("GET", "/", ""))
+	sendThroughMirror(t, newMirror(t, &mirror.Mirror{To: to}), requestToMirror("GET", "/", ""))
 	<-arrived
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	if left := awaitCopies(over); left < 1 {
+	if left := mirror.AwaitCopies(over); left < 1 {
 		t.Errorf("%d copies are on their way", left)
 	}
 
 	close(finish)
-	if left := awaitCopies(t.Context()); left != 0 {
+	if left := mirror.AwaitCopies(t.Context()); left != 0 {
 		t.Errorf("%d copies are left", left)
 	}
 }
@@ -152,13 +153,15 @@ func TestMirrorOfEvents(t *testing.T) {
 		}
 	})
 
-	m := newMirror(t, &Mirror{To: to})
-	m.timeout = time.Hour
-	sendThroughMirror(t, m, newRequest("GET", "/events", ""))
+	m := newMirror(t, &mirror.Mirror{To: to})
+	began := time.Now()
+	sendThroughMirror(t, m, requestToMirror("GET", "/events", ""))
 	select {
 	case <-closed:
-	case <-time.After(time.Minute):
-		t.Fatal("the mirror did not close the event stream")
+	case <-time.After(mirror.Timeout):
+	}
+	if open := time.Since(began); open >= mirror.Timeout {
+		t.Fatalf("the event stream was open for %s, want it closed before the copy's timeout", open)
 	}
 
 	if got, want := <-copies, `GET /events truey ""`; got != want {
@@ -167,7 +170,7 @@ func TestMirrorOfEvents(t *testing.T) {
 }
 
 func droppedCopies(stats *gateway.RouteStats) uint64 {
-	return maps.Collect(stats.PolicyCounters())[gateway.Series{Counter: requestsCounter, Label: "dropped"}]
+	return maps.Collect(stats.PolicyCounters())[gateway.Series{Counter: "mirror_requests_total", Label: "dropped"}]
 }
 
 func TestMirrorReusesItsConnections(t *testing.T) {
@@ -178,25 +181,19 @@ func TestMirrorReusesItsConnections(t *testing.T) {
 		addresses <- r.RemoteAddr
 		<-respond
 	})
-	m := newMirror(t, &Mirror{To: to, Concurrency: burst})
+	m := newMirror(t, &mirror.Mirror{To: to, Concurrency: burst})
 
 	connections := map[string]bool{}
 	for range 3 {
 		for range burst {
-			sendThroughMirror(t, m, newRequest("GET", "/", ""))
+			sendThroughMirror(t, m, requestToMirror("GET", "/", ""))
 			connections[<-addresses] = true
 		}
 		for range burst {
 			respond <- struct{}{}
 		}
 
-		// All slots are free once the copies have ended.
-		for range burst {
-			m.slots <- struct{}{}
-		}
-		for range burst {
-			<-m.slots
-		}
+		mirror.AwaitCopies(t.Context()) // which frees all slots
 	}
 
 	if len(connections) != burst {

@@ -1,4 +1,4 @@
-package policytest_test
+package handlers
 
 import (
 	"errors"
@@ -17,34 +17,37 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// login authenticates every request with its claims.
-type login struct {
+// loginPlugin authenticates every request with its claims.
+type loginPlugin struct {
 	Claims map[string]string `json:"claims" required:"true"`
 }
 
-func (l *login) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+func (l *loginPlugin) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	policy.Authenticate(r, l, l.Claims)
 	return next.ServeHTTP(w, r)
 }
 
-// once has no options, and admits one request for each user.
-type once struct{ env *policy.Env }
+// oncePlugin has no options, and admits one request for each user.
+type oncePlugin struct{ env *policy.Env }
 
-func (o *once) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+func (o *oncePlugin) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if !o.env.Allow(r, policy.User(r), 1, 24*time.Hour) {
 		return caddyhttp.Error(http.StatusTooManyRequests, errors.New(policy.User(r)+" at "+policy.ClientIP(r)))
 	}
 	return next.ServeHTTP(w, r)
 }
 
-func newOnce(env *policy.Env) policy.Handler { return &once{env} }
+func newOncePlugin(env *policy.Env) policy.Handler { return &oncePlugin{env} }
 
 func init() {
-	policy.Register(policy.Spec{Name: "login", New: func(*policy.Env) policy.Handler { return new(login) }})
-	policy.Register(policy.Spec{Name: "once", New: newOnce})
+	policy.Register(policy.Spec{
+		Name: "login", Example: "login: { claims: { sub: ada } }",
+		New: func(*policy.Env) policy.Handler { return new(loginPlugin) },
+	})
+	policy.Register(policy.Spec{Name: "once", Example: "once: {}", New: newOncePlugin})
 }
 
-func load(t *testing.T, name, options string) policy.Handler {
+func loadPlugin(t *testing.T, name, options string) policy.Handler {
 	t.Helper()
 	handler, err := policytest.Load(t, name, options, nil)
 	if err != nil {
@@ -53,26 +56,25 @@ func load(t *testing.T, name, options string) policy.Handler {
 	return handler
 }
 
-func serve(handlers ...policy.Handler) policytest.Result {
+func servePlugins(handlers ...policy.Handler) policytest.Result {
 	return policytest.Serve(httptest.NewRequest(http.MethodGet, "/", nil), handlers...)
 }
 
-func TestIdentity(t *testing.T) {
-	ada, bob := load(
-		t, "login", `{"claims": {"sub": "ada", "plan": "gold"}}`,
-	), load(t, "login", `{"claims": {"sub": "bob"}}`)
+func TestIdentityFromPlugin(t *testing.T) {
+	ada := loadPlugin(t, "login", `{"claims": {"sub": "ada", "plan": "gold"}}`)
+	bob := loadPlugin(t, "login", `{"claims": {"sub": "bob"}}`)
 	const user = "{http.auth.user.id}/{http.auth.user.plan}"
-	if got := serve(ada).Placeholders.ReplaceKnown(user, ""); got != "ada/gold" {
+	if got := servePlugins(ada).Placeholders.ReplaceKnown(user, ""); got != "ada/gold" {
 		t.Errorf("one step: %s", got)
 	}
-	if got := serve(ada, bob).Placeholders.ReplaceKnown(user, ""); got != "bob/" {
+	if got := servePlugins(ada, bob).Placeholders.ReplaceKnown(user, ""); got != "bob/" {
 		t.Errorf("the later step does not replace the claims: %s", got)
 	}
 
-	limit := load(t, "once", `{}`)
+	limit := loadPlugin(t, "once", `{}`)
 	var got []string
 	for _, user := range []policy.Handler{ada, bob, ada} {
-		result := serve(user, limit)
+		result := servePlugins(user, limit)
 		got = append(got, fmt.Sprint(result.Code, result.Reason))
 	}
 
@@ -87,7 +89,7 @@ func TestRequiredOption(t *testing.T) {
 			t.Errorf("Load with the options %s = %v, want the error that login.claims is required", options, err)
 		}
 	}
-	load(t, "login", `{"Claims": {}}`)
+	loadPlugin(t, "login", `{"Claims": {}}`)
 }
 
 // The console would send a string to a policy without options if it were described like caddy.
@@ -105,12 +107,14 @@ func TestOnlyCaddyTakesString(t *testing.T) {
 
 func TestInvalidSpecs(t *testing.T) {
 	for want, spec := range map[string]policy.Spec{
-		"is taken":            {Name: "once", New: newOnce},
+		"is taken":            {Name: "once", New: newOncePlugin},
 		"needs New":           {Name: "a"},
 		"pointer to a struct": {Name: "a", New: func(*policy.Env) policy.Handler { return nil }},
-		`counter "a-b" needs`: {Name: "a", New: newOnce, Counters: []policy.Counter{{Name: "a-b", Label: "result"}}},
+		`counter "a-b" needs`: {
+			Name: "a", New: newOncePlugin, Counters: []policy.Counter{{Name: "a-b", Label: "result"}},
+		},
 		`counter "routed" needs`: {
-			Name: "a", New: newOnce, Counters: []policy.Counter{{Name: "routed", Label: "route"}},
+			Name: "a", New: newOncePlugin, Counters: []policy.Counter{{Name: "routed", Label: "route"}},
 		},
 	} {
 		func() {

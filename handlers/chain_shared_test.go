@@ -1,4 +1,4 @@
-package chain
+package handlers
 
 import (
 	"fmt"
@@ -14,16 +14,19 @@ import (
 // decodings counts the handlers of the policy "counted". One is created whenever its options are decoded.
 var decodings atomic.Int64
 
-type counted struct {
-	plain
+type countedPolicy struct {
+	plainPolicy
 	Text string `json:"text"`
 }
 
 func init() {
-	policy.Register(policy.Spec{Name: "counted", New: func(env *policy.Env) policy.Handler {
-		decodings.Add(1)
-		return &counted{env: env}
-	}})
+	policy.Register(policy.Spec{
+		Name: "counted", Example: "counted: { text: a }",
+		New: func(env *policy.Env) policy.Handler {
+			decodings.Add(1)
+			return &countedPolicy{env: env}
+		},
+	})
 }
 
 func TestSharedStepIsNotDecodedForEachRoute(t *testing.T) {
@@ -33,10 +36,10 @@ func TestSharedStepIsNotDecodedForEachRoute(t *testing.T) {
 	}
 
 	work := func(routes int) int64 {
-		apply, before := follow(t, policies{newSet(t)}), decodings.Load()
+		apply, before := followRoutes(t, testPolicies(t)), decodings.Load()
 		all := []change.Change{namespace()}
 		for n := range routes {
-			all = append(all, route(n, fmt.Sprintf(`"plain": {"n": %d}`, n), ""))
+			all = append(all, routeWithStep(n, fmt.Sprintf(`"plain": {"n": %d}`, n), ""))
 		}
 		apply(all...)
 		apply(namespace())

@@ -1,7 +1,8 @@
-package chain
+package handlers
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -16,9 +17,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/cache"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/ip"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -29,60 +27,42 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 func init() {
-	policy.Register(cache.Spec())
-	policy.Register(ip.Spec())
-	policy.Register(policy.Spec{Name: "plain", New: func(env *policy.Env) policy.Handler { return &plain{env: env} }})
+	policy.Register(policy.Spec{
+		Name: "plain", Example: "plain: { n: 1 }",
+		New: func(env *policy.Env) policy.Handler { return &plainPolicy{env: env} },
+	})
 }
 
-// plain is a policy that declares no traits. It admits all requests, and counts what it does.
-type plain struct {
+// plainPolicy is a policy that declares no traits. It admits all requests, and counts what it does.
+type plainPolicy struct {
 	N   int `json:"n"`
 	env *policy.Env
 }
 
-type counts struct{ provisioned, served atomic.Int64 }
+type plainCounts struct{ provisioned, served atomic.Int64 }
 
-func countsOf(env *policy.Env) *counts {
+func countsOf(values *sync.Map) *plainCounts {
 	type key struct{}
-	return policy.Shared(env, key{}, func() *counts { return new(counts) })
+	return policy.Shared(&policy.Env{Values: values}, key{}, func() *plainCounts { return new(plainCounts) })
 }
 
-func (p *plain) Provision(caddy.Context) error {
-	countsOf(p.env).provisioned.Add(1)
+func (p *plainPolicy) Provision(caddy.Context) error {
+	countsOf(p.env.Values).provisioned.Add(1)
 	return nil
 }
 
-func (p *plain) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	countsOf(p.env).served.Add(1)
+func (p *plainPolicy) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	countsOf(p.env.Values).served.Add(1)
 	return next.ServeHTTP(w, r)
 }
 
-func newSet(tb testing.TB) *Set {
-	ctx, cancel := caddy.NewContext(caddy.Context{Context: tb.Context()})
-	tb.Cleanup(cancel)
-	values := new(sync.Map)
-	s := NewSet(ctx, func() *policy.Env { return &policy.Env{Values: values} })
-	tb.Cleanup(s.Close)
-	return s
-}
-
-// policies makes a set a [gateway.Policies].
-type policies struct{ *Set }
-
-func (policies) Describe(step resource.Step, routed func(string) bool) *lint.Step {
-	return Describe(step, policy.LintContext{Routed: routed})
-}
-
-func (p policies) TryCondition(when string) ([]string, error) { return nil, p.Set.TryCondition(when) }
-
-// follow starts a gateway with the service s. The returned function stores routes, and waits until they are live.
-func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
+// followRoutes starts a gateway with the service s. The returned function stores routes, and waits until they are live.
+func followRoutes(tb testing.TB, p gateway.Policies) func(...change.Change) {
 	store, g := changetest.New(tb), gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop(), Policies: p})
 	follower, err := g.CompileStored(store.DB())
 	if err != nil {
@@ -110,8 +90,8 @@ func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 	return apply
 }
 
-// route returns route n with one step. The step has a condition unless tenant is empty.
-func route(n int, step, tenant string, tags ...string) change.Change {
+// routeWithStep returns route n with one step. The step has a condition unless tenant is empty.
+func routeWithStep(n int, step, tenant string, tags ...string) change.Change {
 	if tenant != "" {
 		step += fmt.Sprintf(`, "when": "{header.X-Tenant} == '%s' && !method('GET')"`, tenant)
 	}
@@ -122,84 +102,84 @@ func route(n int, step, tenant string, tags ...string) change.Change {
 	}}
 }
 
-// observed records the checked steps, and every compiled condition that a chain has had.
-type observed struct {
-	policies
-	mu         sync.Mutex
-	tried      int
-	conditions map[*condition.Condition]bool
+// observedPolicies counts the checks of steps.
+type observedPolicies struct {
+	*Policies
+	tried atomic.Int64
 }
 
-func (o *observed) Try(field string, step resource.Step) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.tried++
-	return o.Set.Try(field, step)
-}
-
-func (o *observed) Keep(chains []*gateway.Chain) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.Set.Keep(chains)
-	for _, c := range o.chains {
-		o.conditions[c.steps[0].when] = true
-	}
+func (o *observedPolicies) Try(field string, step resource.Step) error {
+	o.tried.Add(1)
+	return o.Policies.Try(field, step)
 }
 
 func TestChangeCompilesOnlyWhatIsNew(t *testing.T) {
 	const routes = 50
-	o := &observed{policies: policies{newSet(t)}, conditions: map[*condition.Condition]bool{}}
-	apply := follow(t, o)
+	o := &observedPolicies{Policies: testPolicies(t)}
+	apply := followRoutes(t, o)
 	step := func(n int) string { return fmt.Sprintf(`"plain": {"n": %d}`, n) }
 	var all []change.Change
 	for n := range routes {
-		all = append(all, route(n, step(n), fmt.Sprint(n)))
+		all = append(all, routeWithStep(n, step(n), fmt.Sprint(n)))
 	}
 
 	apply(all...)
 
-	type work struct{ tried, conditions, provisioned int }
-	total := func() work {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		return work{o.tried, len(o.conditions), int(countsOf(o.env()).provisioned.Load())}
-	}
-	if got := total().conditions; got != routes {
-		t.Fatalf("got %d conditions for %d routes", got, routes)
-	}
+	type work struct{ tried, provisioned int64 }
+	total := func() work { return work{o.tried.Load(), countsOf(o.Values).provisioned.Load()} }
 
 	for _, tt := range []struct {
 		name   string
 		change change.Change
 		want   work
 	}{
-		{"tag", route(0, step(0), "0", "new"), work{tried: 1}},
-		{"condition", route(1, step(1), "new"), work{tried: 1, conditions: 1}},
-		{"options", route(2, step(-1), "2"), work{tried: 1, provisioned: 2}}, // for the check, and for the table
-		{"parts of other routes", route(routes, step(3), "4"), work{tried: 1}},
+		{"tag", routeWithStep(0, step(0), "0", "new"), work{tried: 1}},
+		{"condition", routeWithStep(1, step(1), "new"), work{tried: 1}},
+		{"options", routeWithStep(2, step(-1), "2"), work{tried: 1, provisioned: 2}}, // for the check and the table
+		{"parts of other routes", routeWithStep(routes, step(3), "4"), work{tried: 1}},
 	} {
 		before := total()
 		apply(tt.change)
 		after := total()
-		if got := (work{
-			after.tried - before.tried, after.conditions - before.conditions, after.provisioned - before.provisioned,
-		}); got != tt.want {
+		got := work{after.tried - before.tried, after.provisioned - before.provisioned}
+		if got != tt.want {
 			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
+}
+
+// Compiling a condition takes hundreds of allocations, so their number shows whether a chain has reused one.
+func TestChangeCompilesOnlyNewConditions(t *testing.T) {
+	p := testPolicies(t)
+	version := 0
+	replaceChain := func(tenant int) {
+		version++
+		step := stepOf("plain {}")
+		step.When = fmt.Sprintf("{header.X-Tenant} == '%d' && !method('GET')", tenant)
+		key := sha256.Sum256(fmt.Append(nil, version))
+		p.Keep([]*gateway.Chain{{Key: key, Steps: []resource.Step{step}, IDs: []string{"a"}}})
+	}
+
+	withNew := testing.AllocsPerRun(10, func() { replaceChain(version) })
+	withSame := testing.AllocsPerRun(10, func() { replaceChain(0) })
+	if withSame > withNew/4 {
+		t.Errorf("got %v allocations with the same condition, want far below the %v with a new one", withSame, withNew)
+	}
+}
+
+// liveHeap returns how many bytes of the heap are in use.
+func liveHeap() float64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties sync.Pools
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc)
 }
 
 // BenchmarkConditions changes the tag of one of 10,000 routes, until it is live. Each route has an ip step, either
 // without a condition or with its own. B/route is the heap that stays in use.
 func BenchmarkConditions(b *testing.B) {
 	const routes, step = 10_000, `"ip": {"allow": "10.0.0.0/8"}`
-	heap := func() float64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // empties sync.Pools
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc)
-	}
 
 	for _, bb := range []struct {
 		name   string
@@ -209,18 +189,18 @@ func BenchmarkConditions(b *testing.B) {
 		{"distinct", func(n int) string { return fmt.Sprint(n) }},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
-			apply := follow(b, policies{newSet(b)})
-			empty := heap()
+			apply := followRoutes(b, testPolicies(b))
+			empty := liveHeap()
 			var all []change.Change
 			for n := range routes {
-				all = append(all, route(n, step, bb.tenant(n)))
+				all = append(all, routeWithStep(n, step, bb.tenant(n)))
 			}
 
 			apply(all...)
-			used := heap() - empty
+			used := liveHeap() - empty
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				apply(route(0, step, bb.tenant(0), fmt.Sprint(i)))
+				apply(routeWithStep(0, step, bb.tenant(0), fmt.Sprint(i)))
 			}
 
 			b.ReportMetric(used/routes, "B/route")
@@ -235,7 +215,13 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	}
 
 	// send returns the statuses of two equal requests, and how often the policy and the upstream have got one.
-	send := func(ctx context.Context, s *Set, steps ...resource.Step) string {
+	send := func(ctx context.Context, steps ...resource.Step) string {
+		p := testPolicies(t)
+		s := p.chains
+		if rehearsal.RunOf(ctx) != nil {
+			s = s.ForRehearsal()
+		}
+
 		chain := &gateway.Chain{Steps: steps, IDs: make([]string, len(steps))}
 		s.Keep([]*gateway.Chain{chain})
 		defer s.Close()
@@ -262,7 +248,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 			statuses = append(statuses, w.Code)
 		}
 
-		return fmt.Sprintf("%v, policy %d, upstream %d", statuses, countsOf(s.env()).served.Load(), upstream)
+		return fmt.Sprintf("%v, policy %d, upstream %d", statuses, countsOf(p.Values).served.Load(), upstream)
 	}
 
 	unset := plainStep
@@ -270,13 +256,13 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	run := rehearsal.NewRun(ratelimit.New(), new(rehearsal.Start))
 	for _, tt := range []struct{ name, got, want string }{
 		// It may have examined the client, and the response is not public.
-		{"before a cache", send(t.Context(), newSet(t), plainStep, cacheStep), "[200 200], policy 2, upstream 2"},
-		{"only a cache", send(t.Context(), newSet(t), cacheStep), "[200 200], policy 0, upstream 1"},
-		{"after a cache", send(t.Context(), newSet(t), cacheStep, plainStep), "[200 200], policy 2, upstream 2"},
-		{"undecidable condition", send(t.Context(), newSet(t), unset), "[400 400], policy 0, upstream 0"},
+		{"before a cache", send(t.Context(), plainStep, cacheStep), "[200 200], policy 2, upstream 2"},
+		{"only a cache", send(t.Context(), cacheStep), "[200 200], policy 0, upstream 1"},
+		{"after a cache", send(t.Context(), cacheStep, plainStep), "[200 200], policy 2, upstream 2"},
+		{"undecidable condition", send(t.Context(), unset), "[400 400], policy 0, upstream 0"},
 		{
 			"rehearsal",
-			send(run.AttachTo(t.Context()), newSet(t).ForRehearsal(), plainStep),
+			send(run.AttachTo(t.Context()), plainStep),
 			"[500 500], policy 0, upstream 0",
 		},
 		{"undecided", run.UndecidedReason(), "the policy plain may have side effects"},
