@@ -57,10 +57,10 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	var all []netip.AddrPort
 	var err error
 	if !admin.Disabled {
-		all, err = resolveListenAddress(ctx, admin.Listen, caddy.DefaultAdminListen)
+		all, err = ResolveListenAddress(ctx, admin.Listen, caddy.DefaultAdminListen)
 	}
 	if admin.Remote != nil {
-		addrs, remoteErr := resolveListenAddress(ctx, admin.Remote.Listen, caddy.DefaultRemoteAdminListen)
+		addrs, remoteErr := ResolveListenAddress(ctx, admin.Remote.Listen, caddy.DefaultRemoteAdminListen)
 		all = append(all, addrs...)
 		err = errors.Join(err, remoteErr)
 	}
@@ -73,9 +73,9 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	return all, nil
 }
 
-// resolveListenAddress resolves a Caddy listen address to IP addresses and ports. If listen is empty, defaultListen is
+// ResolveListenAddress resolves a Caddy listen address to IP addresses and ports. If listen is empty, defaultListen is
 // resolved instead. The result is empty for a Unix socket, whose name is recorded in adminSockets.
-func resolveListenAddress(ctx context.Context, listen, defaultListen string) ([]netip.AddrPort, error) {
+func ResolveListenAddress(ctx context.Context, listen, defaultListen string) ([]netip.AddrPort, error) {
 	const errOnEmpty, errOnUnknown = true, true // about placeholders, such as {env.ADMIN}
 	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, errOnEmpty, errOnUnknown)
 	if err != nil {

@@ -23,7 +23,7 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 	}
 
 	c.servers = append(c.servers, server)
-	exposeRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
+	ExposeRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
 	server.RegisterConnContext(func(ctx context.Context, _ net.Conn) context.Context {
 		ctx, cancel := context.WithCancel(ctx)
 		return context.WithValue(ctx, cancelHandshakeKey{}, cancel)

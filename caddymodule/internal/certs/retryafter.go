@@ -19,9 +19,9 @@ type acmeIssuer interface {
 	GetACMEIssuer() *caddytls.ACMEIssuer
 }
 
-// exposeRetryAfter makes the ACME issuers of app copy the Retry-After header into their error messages. Caddy passes on
+// ExposeRetryAfter makes the ACME issuers of app copy the Retry-After header into their error messages. Caddy passes on
 // only the message, and not every CA states the retry time there. Call it before the app starts.
-func exposeRetryAfter(app *caddytls.TLS) {
+func ExposeRetryAfter(app *caddytls.TLS) {
 	if app == nil || app.Automation == nil {
 		return
 	}

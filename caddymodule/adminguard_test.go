@@ -1,4 +1,4 @@
-package adminguard
+package caddymodule
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/adminguard"
 )
 
 // Where an admin endpoint listens is known, or it is an error.
@@ -50,7 +52,7 @@ func TestResolveListenAddress(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			addrs, err := resolveListenAddress(t.Context(), tt.listen, "127.0.0.1:2019")
+			addrs, err := adminguard.ResolveListenAddress(t.Context(), tt.listen, "127.0.0.1:2019")
 			switch {
 			case tt.err == "":
 				if err != nil {

@@ -1,4 +1,4 @@
-package moduletest
+package caddymodule
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -24,7 +25,7 @@ func TestGatewaysShareCodeButNoState(t *testing.T) {
 		});`
 
 	// The second file must count from 1 again.
-	runner := Runner{Timeout: time.Minute, Scripts: js.NewScriptCache()}
+	runner := moduletest.Runner{Timeout: time.Minute, Scripts: js.NewScriptCache()}
 	for _, name := range []string{"first.test.ts", "second.test.ts"} {
 		mustPass(t, runner, writeFile(t, t.TempDir(), name, code))
 	}
@@ -42,7 +43,7 @@ func TestSharedCodeFollowsEdits(t *testing.T) {
 	writeFile(t, dir, "m.ts", `import { word } from "./word.ts";
 		export const requestHandler = () => new Response(word);`)
 
-	runner := Runner{Timeout: time.Minute, Scripts: js.NewScriptCache()}
+	runner := moduletest.Runner{Timeout: time.Minute, Scripts: js.NewScriptCache()}
 	for _, word := range []string{"before", "after"} {
 		writeFile(t, dir, "word.ts", fmt.Sprintf("export const word = %q;", word))
 		mustPass(t, runner, writeFile(t, dir, "m.test.ts", `import { expect, gateway, test } from "dgate/test";
@@ -64,7 +65,7 @@ func writeFile(t *testing.T, dir, name, content string) string {
 }
 
 // mustPass runs a file that has one test.
-func mustPass(t *testing.T, runner Runner, path string) {
+func mustPass(t *testing.T, runner moduletest.Runner, path string) {
 	t.Helper()
 	got := runner.Run(t.Context(), path)
 	if got.Err != nil || len(got.Tests) != 1 || got.Tests[0].Err != nil {
