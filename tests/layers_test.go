@@ -1,6 +1,8 @@
 package tests
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"go/parser"
 	"go/token"
@@ -9,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -167,6 +170,7 @@ type pkg struct {
 	ImportPath string
 	Name       string
 	Doc        string
+	Dir        string
 	GoFiles    []string
 	Imports    []string
 	Deps       []string
@@ -284,29 +288,16 @@ func TestArchitectureShowsFolders(t *testing.T) {
 	}
 }
 
-// listPackages returns the packages of this module.
+// listPackages returns the packages of this module. Tests share the result, and must not change it.
 func listPackages(t *testing.T) []pkg {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts a process")
 	}
 
-	const fields = "ImportPath,Name,Doc,GoFiles,Imports,Deps"
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json="+fields, "./...")
-	cmd.Dir = ".." // the root of the module
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
+	pkgs, err := goList()
 	if err != nil {
 		t.Fatal(err)
-	}
-
-	var pkgs []pkg
-	for dec := json.NewDecoder(strings.NewReader(string(out))); dec.More(); {
-		var p pkg
-		if err := dec.Decode(&p); err != nil {
-			t.Fatal(err)
-		}
-		pkgs = append(pkgs, p)
 	}
 	if len(pkgs) < 2 {
 		t.Fatalf("go list found only %v", pkgs)
@@ -314,6 +305,28 @@ func listPackages(t *testing.T) []pkg {
 
 	return pkgs
 }
+
+// goList runs `go list` once for all tests, because it takes seconds.
+var goList = sync.OnceValues(func() ([]pkg, error) {
+	const fields = "ImportPath,Name,Doc,Dir,GoFiles,Imports,Deps"
+	cmd := exec.CommandContext(context.Background(), "go", "list", "-e", "-json="+fields, "./...")
+	cmd.Dir = ".." // the root of the module
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, err
+	}
+
+	var pkgs []pkg
+	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
+		var p pkg
+		if err := dec.Decode(&p); err != nil {
+			return nil, err
+		}
+		pkgs = append(pkgs, p)
+	}
+	return pkgs, nil
+})
 
 // layerOf returns the layer of a package, and the directory tree that gives it the layer: the
 // longest that the package is in. The layer is -1 if there is none.

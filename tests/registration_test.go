@@ -5,26 +5,20 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os/exec"
+	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
 // TestModulesCanBeScanned checks what Caddy's download page requires of a plugin, whose source it scans: each package
 // registers its own modules, as RegisterModule(T{}) or RegisterModule(new(T)).
 func TestModulesCanBeScanned(t *testing.T) {
-	const format = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}	{{end}}{{end}}`
-	packages, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", format, "..").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	modules := 0
-	for line := range strings.Lines(string(packages)) {
+	for _, p := range pluginPackages(t) {
 		var found moduleTypes
-		for name := range strings.SplitSeq(strings.TrimSpace(line), "\t") {
-			file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		for _, name := range p.GoFiles {
+			path := filepath.Join(p.Dir, name)
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -36,7 +30,7 @@ func TestModulesCanBeScanned(t *testing.T) {
 		if !slices.Equal(found.declared, found.registered) {
 			t.Errorf(
 				"%s: the package declares the modules %q, and registers %q",
-				strings.Fields(line)[0],
+				p.ImportPath,
 				found.declared,
 				found.registered,
 			)
@@ -47,6 +41,23 @@ func TestModulesCanBeScanned(t *testing.T) {
 	if modules == 0 {
 		t.Error("found no module")
 	}
+}
+
+// pluginPackages returns the plugin, and the packages of this module that it is linked with.
+func pluginPackages(t *testing.T) (linked []pkg) {
+	t.Helper()
+	all := listPackages(t)
+	plugin := slices.IndexFunc(all, func(p pkg) bool { return p.ImportPath == module })
+	if plugin < 0 {
+		t.Fatalf("go list did not find %s", module)
+	}
+
+	for i, p := range all {
+		if i == plugin || slices.Contains(all[plugin].Deps, p.ImportPath) {
+			linked = append(linked, p)
+		}
+	}
+	return linked
 }
 
 // moduleTypes has the names of a package's types that are Caddy modules.
