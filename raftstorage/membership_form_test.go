@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // newUnopenedCluster makes nodes that know each other's addresses and form a cluster. They are not open yet.
@@ -61,7 +62,7 @@ func TestExpectedServersFormOneCluster(t *testing.T) {
 	}
 	t.Parallel()
 
-	for round := range 6 {
+	for round := range mark.Sample(t, 3, 6) {
 		n := 3 + round%3
 		c := newUnopenedCluster(t, n, 3)
 		c.openAll(50 * time.Millisecond)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,7 +39,26 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "16"); err != nil {
 		panic(err)
 	}
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() == "" {
+		keepFilesInMemory()
+		debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	}
 	goleak.VerifyTestMain(m)
+}
+
+// memoryDir is a directory in memory with room for the files of all tests, or "" if there is none.
+var memoryDir string
+
+// keepFilesInMemory moves temporary directories to memoryDir, where a sync costs nothing. The fault tests keep the
+// real disk, and so does a run that sets TMPDIR.
+func keepFilesInMemory() {
+	if memoryDir == "" || long || os.Getenv("TMPDIR") != "" {
+		return
+	}
+	if err := os.Setenv("TMPDIR", memoryDir); err != nil {
+		panic(err)
+	}
 }
 
 // writeUntilKilled writes services until it is killed, several at a time, and tells of each one that was

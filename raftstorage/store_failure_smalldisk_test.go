@@ -23,6 +23,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+// init sets memoryDir, which needs Linux.
+func init() {
+	const dir, needed = "/dev/shm", 1 << 30 // a container has only 64 MiB there
+	var stats syscall.Statfs_t
+	if syscall.Statfs(dir, &stats) == nil && stats.Bavail*uint64(stats.Bsize) >= needed {
+		memoryDir = dir
+	}
+}
+
 // smallDisk mounts a disk of so many bytes at a new directory.
 func smallDisk(t *testing.T, size int) (dir string) {
 	t.Helper()

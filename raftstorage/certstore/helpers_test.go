@@ -35,20 +35,25 @@ func (c *counting) Barrier(ctx context.Context) error {
 	return c.Node.Barrier(ctx)
 }
 
-// open makes a storage on a node of its own.
+// open makes a storage on a node of its own, whose log is in memory.
 func open(t testing.TB) (*Storage, *counting) {
 	t.Helper()
-	return openInDir(t, t.TempDir())
+	return openNode(t, raftstorage.Config{Memory: true}, t.TempDir())
 }
 
 func openInDir(t testing.TB, dir string) (*Storage, *counting) {
 	t.Helper()
-	n := &counting{Node: raftstorage.New(raftstorage.Config{Dir: dir})}
+	return openNode(t, raftstorage.Config{Dir: dir}, dir)
+}
+
+func openNode(t testing.TB, cfg raftstorage.Config, keyDir string) (*Storage, *counting) {
+	t.Helper()
+	n := &counting{Node: raftstorage.New(cfg)}
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { closeNode(t, n) })
-	return New(n, keyring.New(n, keyring.Source{File: dir + "/" + keyring.FileName})), n
+	return New(n, keyring.New(n, keyring.Source{File: keyDir + "/" + keyring.FileName})), n
 }
 
 func closeNode(t testing.TB, n *counting) {

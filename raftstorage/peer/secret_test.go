@@ -64,8 +64,11 @@ func TestParseSecret(t *testing.T) {
 				t.Fatalf("key %x, %v; want %x", s.key, err, tt.key)
 			}
 			again, err := ParseSecret(s.Text())
-			if err != nil || again.Derive("prod", "x") != s.Derive("prod", "x") {
-				t.Errorf("its text is another secret: %v", err)
+			if err != nil {
+				t.Fatalf("parsing its text again: %v", err)
+			}
+			if again.text != s.text || !bytes.Equal(again.key, s.key) {
+				t.Errorf("parsed again: %q with the key %x, want %q with %x", again.text, again.key, s.text, s.key)
 			}
 		})
 	}
