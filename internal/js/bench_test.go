@@ -43,12 +43,14 @@ func heapOf(n int, make func() any) float64 {
 	keep := append([]any(nil), make())
 	var sizes [5]float64
 	batch := n / len(sizes)
+	before := live()
 	for i := range sizes {
-		before := live()
 		for range batch {
 			keep = append(keep, make())
 		}
-		sizes[i] = (live() - before) / float64(batch)
+		after := live()
+		sizes[i] = (after - before) / float64(batch)
+		before = after
 	}
 
 	runtime.KeepAlive(keep)

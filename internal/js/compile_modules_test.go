@@ -171,9 +171,13 @@ func TestModuleErrors(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := newTestEngine().Compile(t.Context(), []Source{ts(tt.code)}, Limits{})
+			e := newTestEngine()
+			_, err := e.Compile(t.Context(), []Source{ts(tt.code)}, Limits{})
 			if err == nil {
 				t.Fatalf("Compile succeeded, want an error containing %q", tt.want)
+			}
+			if got := len(e.watchdog.slots); got != 0 {
+				t.Errorf("the watchdog still has %d VMs, want none", got)
 			}
 
 			if !strings.Contains(err.Error(), tt.want) {

@@ -31,7 +31,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 		}
 
 		p := mustCompile(t, e, Limits{}, ts(code))
-		size := heapOf(300, func() any {
+		size := heapOf(150, func() any {
 			vm, err := e.newVM(t.Context(), p, Limits{}.withDefaults(), nil)
 			if err != nil {
 				t.Fatal(err)

@@ -17,10 +17,10 @@ func TestLimits(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}
-	lim := Limits{CPU: 60 * time.Millisecond, Heap: 64 << 20}
+	lim := Limits{CPU: 20 * time.Millisecond, Heap: 64 << 20}
 
 	// The machine may be slow and the race detector is.
-	patient := Limits{CPU: 5 * time.Minute, Heap: 32 << 20, Timeout: 5 * time.Minute}
+	patient := Limits{CPU: 5 * time.Minute, Heap: 8 << 20, Timeout: 5 * time.Minute}
 	tests := map[string]struct {
 		lim  Limits
 		code string
@@ -181,12 +181,12 @@ func TestHostileSources(t *testing.T) {
 }
 
 // TestLimitsApplyWhileLoading runs the limits against what happens when a module is loaded.
+// An endless loop takes a second there, so it is left to TestCheck and TestModuleErrors.
 func TestLimitsApplyWhileLoading(t *testing.T) {
 	tests := map[string]struct {
 		code string
 		kind Kind
 	}{
-		"loop":     {`for (;;);`, CPU},
 		"overflow": {`const f = () => f(); f()`, Stack},
 		"panic":    {`import { panics } from "dgate/test"; panics()`, Panic},
 		"throws":   {`throw 1`, Throw},

@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/crypto"
@@ -125,10 +126,6 @@ func TestCryptoDigests(t *testing.T) {
 			Code: `c.hmac("md5")`,
 			Err:  `TypeError: hmac failed: invalid type undefined, expected a string, an ArrayBuffer or a typed array`,
 		},
-		"not computing": {
-			Code: `const b = new Uint8Array(16 << 20), h = c.createHash("md5"); for (let i = 0; i < 6; i++) { c.md5(b); h.update(b); c.hmac("md5", "k", b) } return "ok"`,
-			Want: `"ok"`,
-		},
 		"an unknown name": {
 			Code: `c.createHmac("x", "k")`,
 			Err:  `TypeError: createHmac: unknown algorithm "x", expected one of md5, sha1, sha224, sha256, sha384, sha512, sha512-224, sha512-256`,
@@ -170,4 +167,20 @@ func TestCryptoRandom(t *testing.T) {
 			Want: `true`,
 		},
 	})
+}
+
+// Each of the three ways hashes for longer than the CPU limit.
+func TestHashingIsNotComputing(t *testing.T) {
+	host := cryptoHost
+	host.Limits.CPU = 40 * time.Millisecond
+	_, err := host.Eval(t, `
+		const data = new Uint8Array(4 << 20), hash = c.createHash("md5");
+		for (let i = 0; i < 12; i++) {
+			c.md5(data);
+			hash.update(data);
+			c.hmac("md5", "k", data);
+		}`)
+	if err != nil {
+		t.Errorf("got %v, want no error", err)
+	}
 }

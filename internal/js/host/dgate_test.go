@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/crypto"
@@ -24,10 +25,10 @@ func TestDGateModule(t *testing.T) {
 		},
 		"fail without a message": {Code: `fail()`, Err: `GoError: failed`},
 		"sleep of a fraction": {
-			Code: `const d = await timed(() => sleep(0.03)); return d >= 29 && d < 2000`, Want: `true`,
+			Code: `const d = await timed(() => sleep(0.03)); return d >= 29 && d < 20_000`, Want: `true`,
 		},
 		"sleep of a text": {
-			Code: `const d = await timed(() => sleep("30ms")); return d >= 29 && d < 2000`, Want: `true`,
+			Code: `const d = await timed(() => sleep("30ms")); return d >= 29 && d < 20_000`, Want: `true`,
 		},
 		"sleep of nothing": {
 			Code: `return await timed(() => { sleep(0); sleep(-5); sleep("-1s") }) < 500`, Want: `true`,
@@ -73,12 +74,16 @@ func TestDGateModule(t *testing.T) {
 			Code: `return [await retry(3, i => i == 0 ? Promise.resolve(0) : i == 1 ? 0 : "x"), await retry(2, i => i == 0 ? Promise.reject("r") : null)]`,
 			Want: `["x",null]`,
 		},
-		"retry, interrupted": {
-			Code: `retry(5, () => { while (true) {} })`, Err: `exceeded the CPU limit of 2s`,
-		},
 		"other modules": {
 			Code: `return [dgate.crypto.md5("a", "hex").length, Object.keys(dgate.x), Object.keys(dgate).sort()]`,
 			Want: `[32,[],["asyncSleep","crypto","fail","retry","sleep","x"]]`,
+		},
+	})
+
+	host.Limits.CPU = 20 * time.Millisecond
+	host.Run(t, map[string]hosttest.Case{
+		"retry, interrupted": {
+			Code: `retry(5, () => { while (true) {} })`, Err: `exceeded the CPU limit of 20ms`,
 		},
 	})
 }

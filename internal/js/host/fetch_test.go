@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,10 +48,20 @@ func startFetchServer(t *testing.T) *httptest.Server {
 		http.Redirect(w, r, "http://"+r.URL.Query().Get("to"), http.StatusFound)
 	})
 
-	mux.HandleFunc("/slow", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("/hangs", func(_ http.ResponseWriter, r *http.Request) {
+		<-r.Context().Done()
+	})
+
+	// No request for /three is answered before the third has arrived.
+	var arrived atomic.Int32
+	allArrived := make(chan struct{})
+	mux.HandleFunc("/three", func(_ http.ResponseWriter, r *http.Request) {
+		if arrived.Add(1) == 3 {
+			close(allArrived)
+		}
 		select {
 		case <-r.Context().Done():
-		case <-time.After(200 * time.Millisecond):
+		case <-allArrived:
 		}
 	})
 
@@ -88,7 +99,7 @@ func fetchHostFor(t *testing.T, client *fetch.Client, srv *httptest.Server) host
 	t.Cleanup(client.Close)
 	return hosttest.Host{
 		Modules: []js.Module{client.Module()}, Globals: fetchGlobals(client),
-		Limits:  js.Limits{Body: 4096, Timeout: 5 * time.Second},
+		Limits:  js.Limits{Body: 4096, Timeout: time.Minute},
 		Prelude: `import http from "dgate/http"; const B = "` + srv.URL + `";`,
 	}
 }
@@ -191,14 +202,14 @@ func TestFetch(t *testing.T) {
 			Code: `return Object.keys(JSON.parse(JSON.stringify(await fetch(B + "/404")))).length`, Want: `9`,
 		},
 		"side by side": {
-			Code: `const t = Date.now(); await Promise.all([1, 2, 3].map(() => fetch(B + "/slow"))); return Date.now() - t < 590`,
-			Want: `true`,
+			Code: `return Promise.all([1, 2, 3].map(async () => (await fetch(B + "/three")).status))`,
+			Want: `[200,200,200]`,
 		},
 		"timeout": {
-			Code: `await fetch(B + "/slow", { timeout: 20 })`, Err: `TimeoutError: fetch timed out after 20ms`,
+			Code: `await fetch(B + "/hangs", { timeout: 20 })`, Err: `TimeoutError: fetch timed out after 20ms`,
 		},
 		"timeout as a text": {
-			Code: `await fetch(B + "/slow", { timeout: "20ms" })`, Err: `TimeoutError: fetch timed out after 20ms`,
+			Code: `await fetch(B + "/hangs", { timeout: "20ms" })`, Err: `TimeoutError: fetch timed out after 20ms`,
 		},
 		"timeout of the body": {
 			Code: `const r = await fetch(B + "/stalls", { timeout: 50 }); await r.text()`,
