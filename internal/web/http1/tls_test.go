@@ -3,6 +3,9 @@ package http1_test
 import (
 	"bufio"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -17,13 +20,31 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
-// certificate is one for 127.0.0.1 and example.com, and what believes it.
+// certificate is one for 127.0.0.1 and example.com, and what believes it. That of httptest has an RSA key, which takes
+// most of the time of a handshake.
 var certificate = sync.OnceValues(func() (tls.Certificate, *x509.CertPool) {
-	srv := httptest.NewTLSServer(nil)
-	defer srv.Close()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		panic(err)
+	}
+
+	template := &x509.Certificate{
+		DNSNames:    []string{"example.com"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotAfter:    time.Date(2100, time.January, 1, 0, 0, 0, 0, time.UTC),
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		panic(err)
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		panic(err)
+	}
+
 	roots := x509.NewCertPool()
-	roots.AddCert(srv.Certificate())
-	return srv.TLS.Certificates[0], roots
+	roots.AddCert(leaf)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, roots
 })
 
 // trustTestCertificate has a transport trust the certificate, and offer HTTP/2 as the one of Caddy does.
