@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // restorable is an app whose backups and restores are those of its node.
@@ -85,7 +86,7 @@ func TestRevertUndoesPrintedIndex(t *testing.T) {
 	}
 	app, root := admintest.New(t), t.TempDir()
 
-	seedtest.Check(t, 12, func(rt *rapid.T) {
+	seedtest.Check(t, mark.Sample(t, 4, 12), func(rt *rapid.T) {
 		m := &revertMachine{ctx: t.Context(), root: root, app: restorable{App: app}, file: "file"}
 		defer m.stop(rt)
 		m.newCluster(rt)

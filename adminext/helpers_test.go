@@ -7,11 +7,17 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 )
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	m.Run()
+}
 
 // server is the admin API of an app behind a real HTTP server.
 type server struct {

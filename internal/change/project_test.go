@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func filesOf(project string, objs []resource.Object) change.Files {
@@ -48,12 +49,12 @@ func TestProjectAcrossNodes(t *testing.T) {
 	var versions [][]resource.Object
 	has := map[string]int{}
 
-	for step := range 120 {
+	for step := range mark.Sample(t, 50, 120) {
 		node := fmt.Sprint(step/10 + rnd.IntN(3))
 		if step == 0 || rnd.IntN(2) == 0 {
 			// Two versions that are equal by chance would be one to the cluster.
-			mark := &resource.Consumer{Name: "version", Namespace: "default", Tags: []string{fmt.Sprint(step)}}
-			versions = append(versions, append(changetest.RandomProject(rnd), resource.InProject(mark, "shop")))
+			label := &resource.Consumer{Name: "version", Namespace: "default", Tags: []string{fmt.Sprint(step)}}
+			versions = append(versions, append(changetest.RandomProject(rnd), resource.InProject(label, "shop")))
 			has[node] = len(versions) - 1
 		} else {
 			has[node] += rnd.IntN(len(versions) - has[node])

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -15,6 +17,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() == "" {
+		debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	}
+	m.Run()
+}
 
 // code is a [change.Code] of functions; a nil one does nothing.
 type code struct {

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +20,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() == "" {
+		debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	}
+	m.Run()
+}
 
 // newPool compiles a module and returns a pool of VMs that run it.
 func newPool(tb testing.TB, code string, lim js.Limits) *js.Pool {

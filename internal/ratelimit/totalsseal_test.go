@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const untilOld = 64 * 24 * time.Hour
@@ -61,7 +62,7 @@ func backupOf(l *Limiter) (records [][]byte) {
 // reference is one process that bills every request, and never seals.
 func TestSealingChangesNoReport(t *testing.T) {
 	t.Parallel()
-	for i := range 6 {
+	for i := range mark.Sample(t, 2, 6) {
 		random := seedtest.Rand(2, uint64(i))
 		synctest.Test(t, func(t *testing.T) {
 			n, path := newNetwork(t, 10*time.Millisecond), filepath.Join(t.TempDir(), "counts")

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // countFailuresInCrowd has some clients ask for a script of two milliseconds, all at once and one request after the
@@ -36,8 +38,9 @@ func countFailuresInCrowd(server *caddyhttp.Server, clients, requests int) (fail
 // A script that computes little is never taken for one that computes without end, however many of
 // them wait for a processor.
 func TestCrowdDoesNotTripCPULimit(t *testing.T) {
-	if failed := countFailuresInCrowd(benchmarkServer(t, benchmarkResources), 50, 500); failed > 0 {
-		t.Errorf("%d of 500 answers are not 200", failed)
+	requests := mark.Sample(t, 150, 500)
+	if failed := countFailuresInCrowd(benchmarkServer(t, benchmarkResources), 50, requests); failed > 0 {
+		t.Errorf("%d of %d answers are not 200, want none", failed, requests)
 	}
 }
 

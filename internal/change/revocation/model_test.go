@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +17,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	m.Run()
+}
 
 var runs = flag.Int("runs", 30, "how many random sequences TestRevokedStaysRevoked tries")
 
@@ -24,7 +31,7 @@ var runs = flag.Int("runs", 30, "how many random sequences TestRevokedStaysRevok
 func TestRevokedStaysRevoked(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
-	for seed := range uint64(*runs) {
+	for seed := range uint64(mark.Sample(t, *runs/3, *runs)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newModel(t, ca, seedtest.Rand(seed, 0))
 			for range 60 {

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"flag"
+	"runtime/debug"
 	"testing"
 
 	"go.uber.org/zap"
@@ -10,6 +12,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() == "" {
+		debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	}
+	m.Run()
+}
 
 // newFollowingGateway returns a gateway that follows a store with so many routes, and a writer that checks changes
 // against it.

@@ -140,7 +140,7 @@ func TestIndirectBodiesRaiseLimits(t *testing.T) {
 		} }`,
 	} {
 		site, err := trySite(
-			t, js.Limits{CPU: 300 * time.Millisecond}, &resource.Module{Name: "main", Payload: []byte(code)},
+			t, js.Limits{CPU: 100 * time.Millisecond}, &resource.Module{Name: "main", Payload: []byte(code)},
 		)
 		if err == nil {
 			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`["`+strings.Repeat("x", 17000)+`"]`))

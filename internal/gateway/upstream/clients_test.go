@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // behaviour is what a client does. With working upstreams, its request has the given outcome.
@@ -154,7 +155,7 @@ func (e action) GoString() string {
 // from its own working upstream. No request is repeated beyond its bound, and each attempt has one verdict.
 func TestClientsAreIndependent(t *testing.T) {
 	ordinary, others := behaviours()
-	seedtest.Check(t, 250, func(rt *rapid.T) {
+	seedtest.Check(t, mark.Sample(t, 80, 250), func(rt *rapid.T) {
 		res, n := drawService(rt), rapid.IntRange(1, 3).Draw(rt, "upstreams")
 		working := rapid.IntRange(0, n).Draw(rt, "working") // the first ones never fail
 		events := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) action {

@@ -7,10 +7,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 	"testing/iotest"
 	"time"
 
@@ -21,6 +23,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // the heap is small, so the collector would run almost all the time
+	m.Run()
+}
 
 // What a simulated upstream does with a request.
 const (
