@@ -2,7 +2,6 @@ package browser
 
 import (
 	"context"
-	"os/exec"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -10,42 +9,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
-// programs are the names that Chromium and Chrome have on PATH.
-var programs = []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"}
-
 // tab is one of a browser.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
-}
-
-// newBrowser starts a browser that knows nothing yet, and returns its first tab. It ends with the test.
-func newBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) tab {
-	t.Helper()
-	var path string
-	for _, name := range programs {
-		if found, err := exec.LookPath(name); err == nil {
-			path = found
-			break
-		}
-	}
-	if path == "" {
-		t.Skipf("PATH has no browser: none of %q", programs)
-	}
-
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(path), chromedp.StartTimeout(harness.Patience), chromedp.DisableGPU,
-		chromedp.NoSandbox, // AppArmor denies it on hosted runners, and the browser opens only the tests' pages
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), // it connects to nobody else
-	)
-	options = append(options, more...)
-
-	ctx, end := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
-	t.Cleanup(end)
-	return newTab(t, ctx)
 }
 
 // anotherTab opens one more tab of the same browser.

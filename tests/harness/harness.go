@@ -23,6 +23,8 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"runtime"
+	"strconv"
 	"testing"
 	"time"
 
@@ -45,6 +47,15 @@ const Patience = 3 * time.Minute
 // If DGATE_PROGRAMS names a directory, the commands are taken from there. That is how .ci/compat runs the tests of one
 // release against the programs of the next.
 func Main(m *testing.M) { MainWith(m, nil) }
+
+// RunSeveralOnEachCore raises the default of -parallel, for tests that often wait. Call it before [Main]. With many more,
+// a busy machine would starve each Caddy until its own timeouts expire.
+func RunSeveralOnEachCore() {
+	_ = flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))) // the command line wins
+}
+
+// AfterTests ends what the tests of a package share. Set it before [Main], which does not return.
+var AfterTests func()
 
 // MainWith is Main with more commands.
 func MainWith(m *testing.M, more map[string]func()) {
@@ -89,6 +100,9 @@ func (u unlessShort) Run() int {
 		defer remove()
 	}
 
+	if AfterTests != nil {
+		defer AfterTests()
+	}
 	return u.m.Run()
 }
 

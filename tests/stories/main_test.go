@@ -13,8 +13,8 @@ import (
 var update = flag.Bool("update", false, "rewrite what the scripts compare with")
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "32") // most of what they do is to wait; the command line wins
-	harness.BuildCLI = true             // also with the race detector, which would make a thousand calls too slow
+	harness.RunSeveralOnEachCore()
+	harness.BuildCLI = true // also with the race detector, which would make a thousand calls too slow
 	harness.Main(m)
 }
 
