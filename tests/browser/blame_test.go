@@ -12,6 +12,7 @@ import (
 
 // The panel of a route lists the changes before its first failure, also after a flood of failures.
 func TestOverviewBlame(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -8,10 +8,12 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Typed work survives, and the page tells the truth about its user and its saves.
 func TestConsoleKeepsWork(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	c := harness.Start(t, consoleFile)
 	b := newBrowser(t)

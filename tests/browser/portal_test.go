@@ -178,6 +178,7 @@ func TestPortal(t *testing.T) {
 }
 
 func TestPortalAccounts(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	p := portal{page{newBrowser(t)}, openid.New(t)}
 	p.id.Ask = true

@@ -144,6 +144,7 @@ func TestUndoDropsCachedValues(t *testing.T) {
 }
 
 func TestRehearsalWithWarmCache(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("secret", "s", fields{"data": "old"})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // wantValues deploys the shop, and wants it to stop with exactly these values, and then to pass with them.
@@ -24,6 +25,7 @@ func (s *shopCopy) wantValues(want ...string) {
 }
 
 func TestOneEditNeedsOneValue(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	start := func(t *testing.T, namespace, edits string) *shopCopy {

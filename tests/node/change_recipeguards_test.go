@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // recipe is a route with steps from the manual, and what its file lists beside it.
@@ -119,6 +120,7 @@ var guardWarning = regexp.MustCompile(
 // Adding or removing a recipe, on a route or on the namespace of a guarded project, gives no warning about guards,
 // unless the recipe is one.
 func TestRecipesRaiseNoFalseAlarms(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	recipes, files := readRecipes(t)
 	if len(recipes) < 10 {

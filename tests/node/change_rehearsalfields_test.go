@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -306,6 +307,7 @@ func registeredFields(t *testing.T) (names []string) {
 
 // No field of a route, a service or a policy can change under the verdict unchanged, unless it is declared harmless.
 func TestRehearsalSeesEveryField(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	const key = "a-key-or-secret-of-32-bytes-or-more"
 	e, provider := startEditor(t), openid.New(t)

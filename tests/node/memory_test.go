@@ -72,6 +72,7 @@ func TestPluginHoldsMemoryAndLoneRequestsWork(t *testing.T) {
 }
 
 func TestBodyThatOutgrowsTheNodeIsRefused(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := startSmallNode(t, "")
 	g.Route("count", "", countItems, nil)
@@ -117,6 +118,7 @@ func TestPluginHoldsMemoryAndEditsWait(t *testing.T) {
 }
 
 func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	mark.Racing(t)
 	const limits = "timeout 6s" // a hook waits for a third of that

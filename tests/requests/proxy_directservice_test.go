@@ -18,11 +18,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A service with a `proxy` object selects, retries and counts failures on the fast path as its reverse proxy does,
 // which takes all requests at log level DEBUG.
 func TestBalancingIsLikeReverseProxy(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	var logged strings.Builder
 	for _, name := range []string{
