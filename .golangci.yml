@@ -5,7 +5,7 @@ version: "2"
 
 run:
   timeout: 40m # with an empty cache, it shares two cores with the tests
-  build-tags: [apps, deploy]
+  build-tags: [apps, cluster, deploy]
 
 linters:
   default: none

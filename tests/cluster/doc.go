@@ -2,7 +2,8 @@
 // cut off, slowed down, filled up and moved while clients write, and a check afterwards that nothing
 // that was answered is lost and that what the clients saw can have happened in one order.
 //
-// What each test must show is in the comment above it. A plain "go test" skips them.
+// What each test must show is in the comment above it. They have the build tag cluster: otherwise "go test ./..." would
+// link Caddy only to skip them.
 //
 //	bash .ci/run faults              all of them, short
 //	bash .ci/faults                  all of them, long: hours

@@ -1,3 +1,5 @@
+//go:build cluster
+
 package cluster
 
 import (
@@ -41,7 +43,7 @@ func rounds(t *testing.T, few, many int) int {
 		return many
 	}
 	if form != "short" {
-		t.Skip("takes seconds: DGATE_FAULTS=short go test ./tests/cluster")
+		t.Skip("takes seconds: DGATE_FAULTS=short go test -tags cluster ./tests/cluster")
 	}
 
 	t.Parallel()

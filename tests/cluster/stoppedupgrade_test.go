@@ -1,3 +1,5 @@
+//go:build cluster
+
 package cluster
 
 import (
@@ -33,7 +35,7 @@ func (r oldestRelease) program(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("DGATE_OLD_RELEASES")
 	if dir == "" {
-		t.Skip("needs the oldest releases in DGATE_OLD_RELEASES: bash .ci/run faults")
+		t.Skip("needs the oldest releases in DGATE_OLD_RELEASES: bash .ci/run old_releases")
 	}
 	return filepath.Join(dir, r.number, "caddy")
 }

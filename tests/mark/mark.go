@@ -61,11 +61,11 @@ func Counterpart(t *testing.T) {
 }
 
 // Thorough marks a slow test whose subject quicker tests cover too, and that every change must pass. It is skipped
-// unless -run selects it, or DGATE_THOROUGH is set, as in the regular step thorough.
+// unless -run selects it, or DGATE_THOROUGH is set, as in the step test.
 func Thorough(t *testing.T) {
 	t.Helper()
 	if !selected() && !thorough() {
-		t.Skip("takes long: select it with -run, or run bash .ci/run thorough")
+		t.Skip("takes long: select it with -run, or set DGATE_THOROUGH")
 	}
 }
 
@@ -78,10 +78,9 @@ func Long(t *testing.T) {
 }
 
 // Sample marks a test with many cases. It returns whole if -run selects the test, and otherwise sample.
-// With DGATE_THOROUGH it always returns sample, because the step thorough needs -run to name its tests.
 func Sample[T any](t *testing.T, sample, whole T) T {
 	t.Helper()
-	if selected() && !thorough() {
+	if selected() {
 		return whole
 	}
 	t.Log("only a sample: select this test with -run for all cases") // tools/skips looks for this line
