@@ -313,8 +313,6 @@ func (c config) resources(upstreams map[string]string) map[resourceID]string {
 	}
 	for name, n := range c.namespaces {
 		add(resourceID{"namespace", "", name}, object{
-			"strictPaths": true, // it is ignored, but makes 0.12.0 check the same spellings in TestSameAsRelease
-
 			"errors": map[bool]string{true: "json"}[n.jsonErrors], "use": n.use,
 		})
 		for consumer := range plans {

@@ -159,6 +159,7 @@ func (s *search) checkPathReadings(
 			)
 		}
 
+		s.isLooseReading = strings.Count(s.pathOverride, ";") < strings.Count(path, ";") // it drops parameters
 		if err := s.checkReading(m, servingEntry, method, s.pathOverride); err != nil {
 			return err
 		}
@@ -226,6 +227,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 // checkReading checks one reading of the request. servingEntry is the entry that would serve it, or nil.
 func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.requireMissingSteps(m, servingEntry, method, path)
+	s.isLooseReading = false
 	if err != nil || m.Route.LiteralPaths {
 		return err
 	}
@@ -262,7 +264,7 @@ func (s *search) requireSteps(
 		if alreadyRequired || m.Route.Enforces(g) {
 			continue
 		}
-		if s.isHarmlessToSkip(m, servingEntry, g) {
+		if s.isExcused(m.Route, servingEntry.Route, g) || s.isHarmlessToSkip(m, servingEntry, g) {
 			continue
 		}
 

@@ -18,10 +18,12 @@ import (
 // checkLooseSpellings checks the spellings of one reading that differ in letter case or a trailing slash. servingEntry
 // is what the last lookup has found for that reading.
 func (s *search) checkLooseSpellings(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
+	s.isLooseReading = true
 	err := s.checkLooseMatches(m, servingEntry, method, path)
 	if err == nil && len(s.pathConditions) > 0 {
 		err = s.checkSpellings(m, method, path)
 	}
+	s.isLooseReading = false
 	return err
 }
 
@@ -113,4 +115,15 @@ func (s *search) conditionMayHold(entry *Entry, method, path string) bool {
 func (s *search) matchesFolded(pattern *pathtree.Pattern) bool {
 	folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
 	return s.matchAndCapture(pattern, folded[:len(folded)-1]) || s.matchAndCapture(pattern, folded)
+}
+
+// isExcused reports whether the reading that is being checked may avoid g, a step of other that matched lacks. Without
+// denyByDefault, a loose spelling that goes to another application need not pass a step that is no guard, such as a
+// limit on the body.
+func (s *search) isExcused(matched, other *Route, g Guard) bool {
+	if !s.isLooseReading || matched.denyByDefault || g.runsOnCopy || slices.Contains(other.accessChecks, g) {
+		return false
+	}
+	// A module may choose another upstream.
+	return matched.Destinations != nil && !matched.NeedsParams && !matched.sharesApplication(other)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -59,6 +60,49 @@ func TestWhereLooseSpellingsCount(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			rt := New(guardedRoutes(t, append(tt.routes, "open * /*")...), nil, nil)
+			for want, requests := range tt.want {
+				for request := range strings.FieldsSeq(requests) {
+					if got := routeOrStatus(t, rt, request); got != want {
+						t.Errorf("%s: got %s, want %s", request, got, want)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestLooseSpellingsForAnotherApplication(t *testing.T) {
+	const spellings = "/Docs /docs/ /docs;v=1"
+	tests := map[string]struct {
+		routes []string
+		want   map[string]string // result -> requests
+	}{
+		"validation": {
+			routes: []string{"docs * /docs check", "open * /*"},
+			want:   map[string]string{"open": spellings, "400": "//docs"},
+		},
+		"a limit on the body of a subtree": {
+			routes: []string{"docs * /docs/* body", "open * /*"},
+			want:   map[string]string{"open": "/docs /Docs/a"},
+		},
+		"a guard": {
+			routes: []string{"docs * /docs key", "open * /*"},
+			want:   map[string]string{"400": spellings},
+		},
+		"validation under denyByDefault": {
+			routes: []string{"docs * /docs check public", "open * /* public"},
+			want:   map[string]string{"400": spellings},
+		},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			routes := guardedRoutes(t, tt.routes...)
+			for application, route := range routes {
+				route.Destinations = []resource.Destination{{Application: application}}
+			}
+
+			rt := New(routes, nil, nil)
 			for want, requests := range tt.want {
 				for request := range strings.FieldsSeq(requests) {
 					if got := routeOrStatus(t, rt, request); got != want {

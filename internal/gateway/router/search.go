@@ -28,6 +28,8 @@ type search struct {
 	pathConditions      []*pathCondition     // those that the last lookup has evaluated
 	conditionTestedPath bool                 // in any lookup of this search
 
+	isLooseReading bool // whether the reading that is being checked is a loose spelling; see loose.go
+
 	folded         []byte   // the case-folded path of the last lookup, which ends in a slash
 	rivals         []*Entry // the candidates of the last lookup whose routes can reject requests
 	capturedValues []string // of the last successful call of matchAndCapture
@@ -66,6 +68,7 @@ func (s *search) release() {
 	s.repeatedValueNumber = 0
 	s.maxRepeatCount = 0
 	s.conditionTestedPath = false
+	s.isLooseReading = false
 	searchPool.Put(s)
 }
 
