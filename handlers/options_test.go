@@ -138,9 +138,6 @@ func TestEachPolicyNamesAnUnknownOption(t *testing.T) {
 		if name == "caddy" { // its options are those of another handler
 			continue
 		}
-		if name == "once" { // a plugin of these tests, which has no options
-			continue
-		}
 
 		spec, _ := policy.Lookup(name)
 		_, _, err := spec.Decode(nil, []byte(`{"a/b":1}`))

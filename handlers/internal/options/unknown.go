@@ -5,6 +5,8 @@ import (
 	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -23,6 +25,11 @@ func UnmarshalStrict(data []byte, target any) error {
 		return nil
 	}
 
+	// json/v2 refuses a struct whose fields are all unexported, as in a plugin without options.
+	if t := reflect.TypeOf(target).Elem(); t.Kind() == reflect.Struct && !hasExportedField(t) {
+		target = new(struct{})
+	}
+
 	// Only the errors of json/v2 have an unknown name in a field. That mode is also stricter about Go types, so it does
 	// not decide what is accepted.
 	detailed := jsonv2.Unmarshal(
@@ -37,4 +44,8 @@ func UnmarshalStrict(data []byte, target any) error {
 		return &unknownOptionError{name: semanticErr.JSONPointer.LastToken()}
 	}
 	return err
+}
+
+func hasExportedField(t reflect.Type) bool {
+	return slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
 }
