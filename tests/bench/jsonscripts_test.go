@@ -230,7 +230,7 @@ func BenchmarkJSONScripts(b *testing.B) {
 	}
 
 	start("DGate", *scriptsCaddy, "run")
-	workers, err := filepath.Abs("../hooks/testdata/workers")
+	workers, err := filepath.Abs("../requests/testdata/workers")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -45,15 +45,17 @@ func newBrowser(t *testing.T, options ...chromedp.ExecAllocatorOption) tab {
 	}
 
 	path := findBrowser(t, append([]string{headlessShell}, programs...))
-	shared.once.Do(func() {
-		shared.ctx, shared.end = newAllocator(path)
-		shared.ctx, _ = chromedp.NewContext(shared.ctx)
-		shared.err = chromedp.Do(shared.ctx) // starts it
-	})
+	shared.once.Do(func() { startSharedBrowser(path) })
 	if shared.err != nil {
 		t.Fatal(shared.err)
 	}
 	return newTab(t, shared.ctx, chromedp.WithNewBrowserContext())
+}
+
+func startSharedBrowser(path string) {
+	shared.ctx, shared.end = newAllocator(path)
+	shared.ctx, _ = chromedp.NewContext(shared.ctx) // it ends with the allocator
+	shared.err = chromedp.Do(shared.ctx)
 }
 
 func closeSharedBrowser() {

@@ -48,8 +48,8 @@ const Patience = 3 * time.Minute
 // release against the programs of the next.
 func Main(m *testing.M) { MainWith(m, nil) }
 
-// RunSeveralOnEachCore raises the default of -parallel, for tests that often wait. Call it before [Main]. With many more,
-// a busy machine would starve each Caddy until its own timeouts expire.
+// RunSeveralOnEachCore raises the default of -parallel, for tests that often wait. Call it before [Main]. With many
+// more, a busy machine would starve each Caddy until its own timeouts expire.
 func RunSeveralOnEachCore() {
 	_ = flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))) // the command line wins
 }

@@ -332,7 +332,8 @@ func TestAcrossPolicies(t *testing.T) {
 	t.Parallel()
 	var names []string
 	for _, info := range handlers.PolicyInfos() {
-		// llm takes only JSON requests: policy_llm_test.go combines it with the same features. No request passes redirect.
+		// llm takes only JSON requests: policy_llm_test.go combines it with the same features. No request passes
+		// redirect.
 		if info.Name != "llm" && info.Name != "redirect" {
 			names = append(names, info.Name)
 		}
