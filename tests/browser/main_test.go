@@ -53,8 +53,9 @@ func newBrowser(t *testing.T, options ...chromedp.ExecAllocatorOption) tab {
 }
 
 func startSharedBrowser(path string) {
-	shared.ctx, shared.end = newAllocator(path)
-	shared.ctx, _ = chromedp.NewContext(shared.ctx) // it ends with the allocator
+	allocator, end := newAllocator(path)
+	shared.end = end
+	shared.ctx, _ = chromedp.NewContext(allocator) //nolint:fatcontext // this runs once, and ends with the allocator
 	shared.err = chromedp.Do(shared.ctx)
 }
 
