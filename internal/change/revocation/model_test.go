@@ -31,7 +31,8 @@ var runs = flag.Int("runs", 30, "how many random sequences TestRevokedStaysRevok
 func TestRevokedStaysRevoked(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
-	for seed := range uint64(mark.Sample(t, *runs/3, *runs)) {
+	count := mark.Sample(t, *runs/3, *runs)
+	for seed := range uint64(count) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newModel(t, ca, seedtest.Rand(seed, 0))
 			for range 60 {
