@@ -17,6 +17,8 @@ type Run struct {
 	Took time.Duration `json:"took"`
 	// Error is why it has failed, if it has.
 	Error string `json:"error,omitempty"`
+	// Dropped names the timers of a successful run that were due after its timeout, if there were any.
+	Dropped string `json:"dropped,omitempty"`
 	// Node is as in [Event].
 	Node string `json:"node"`
 }

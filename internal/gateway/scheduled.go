@@ -74,15 +74,15 @@ func (g *Gateway) namespaceOfScheduled(key resource.Key) (*Namespace, error) {
 }
 
 // RunScheduled calls the hook "scheduled" of a module, for the run that is due at the given time. A failure is also
-// logged.
-func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
+// logged. dropped describes the timers that the run could not wait for, or is "".
+func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) (dropped string, _ error) {
 	if t := g.Table(); t != nil {
 		ctx = storage.Caller{Table: t.Index, Scheduled: true}.AddToContext(ctx)
 	}
 
 	n, err := g.namespaceOfScheduled(key)
 	if err != nil {
-		return err
+		return "", err
 	}
 	s := n.scheduled[key.Name]
 	return s.code.RunScheduled(ctx, n.Resource, s.modules[0].Schedule, due)

@@ -98,12 +98,10 @@ func TestEnvSecretsAreCurrent(t *testing.T) {
 	}
 	call(t.Context())
 	source["ns/KEY"] = "rotated"
-	finish, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{})
-	if err != nil {
+	if _, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 
-	finish()
 	call(context.WithValue(t.Context(), candidateKey{}, secrets{"ns/KEY": "canary"}))
 	if _, err := newScope(httptest.NewRecorder(), get()).RequestModifier(vm); err != nil {
 		t.Fatal(err)

@@ -21,11 +21,9 @@ func TestRunScheduled(t *testing.T) {
 
 	vm := borrow(t, newPool(t, code, js.Limits{}))
 	for i := range 2 {
-		finish, err := hook.RunScheduled(t.Context(), vm, hook.Info{}, "@hourly", time.Unix(int64(i), 0))
-		if err != nil || finish == nil {
-			t.Fatalf("run %d: %v; something is left to be done: %t", i, err, finish != nil)
+		if _, err := hook.RunScheduled(t.Context(), vm, hook.Info{}, "@hourly", time.Unix(int64(i), 0)); err != nil {
+			t.Fatalf("run %d: %v", i, err)
 		}
-		finish()
 	}
 }
 

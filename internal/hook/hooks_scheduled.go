@@ -3,7 +3,9 @@ package hook
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/dop251/goja"
@@ -12,15 +14,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
-// finish to complete the background work before releasing the VM. Otherwise finish is nil.
+// RunScheduled runs the scheduled hook for the given due time, and waits for its ctx.waitUntil work and its timers.
+// dropped describes the timers that were due after the timeout, or is "".
 func RunScheduled(
 	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
-) (finish func() error, err error) {
+) (dropped string, err error) {
 	// A Scope needs a request, so the job gets a placeholder.
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 
 	info.MayUseWaitUntil = true
@@ -28,27 +30,38 @@ func RunScheduled(
 	f := s.frameOn(vm)
 	f.hook = Scheduled
 	args := func() []goja.Value {
+		vm.Context() // starts the timeout now, so that a timer of the same length is due after it
 		return []goja.Value{scheduledEvent(vm, schedule, due), f.cache.environment(), f.ctxObject()}
 	}
 	// The context of a detachable hook can outlive the request.
 	run := vm.StartWith(f.beginHook(true /* detachable */), Scheduled, f, args)
 
-	// Work that the job has not awaited, and that fails or is canceled, becomes this error.
-	var unfinishedErr error
-	run.RequireFinished(&unfinishedErr)
+	var unfinished js.UnfinishedWork // filled in when the run ends
+	run.RequireFinished(&unfinished)
 	err = f.finishHook(run, nil) // the return value is ignored
 	f.background.hookEnded()
 
 	if finishBackground := s.TakeBackgroundWork(); finishBackground != nil {
-		return func() error {
-			backgroundErr := finishBackground() // this call may set unfinishedErr
-			return errors.Join(backgroundErr, unfinishedErr)
-		}, err
+		err = errors.Join(err, finishBackground())
 	}
-	if err == nil {
-		err = unfinishedErr
+	return describeDropped(unfinished.DroppedTimers, vm.Limits().Timeout), errors.Join(err, unfinished.Err)
+}
+
+// describeDropped names timers by their delays. It returns "" if there are none.
+func describeDropped(delays []time.Duration, timeout time.Duration) string {
+	if len(delays) == 0 {
+		return ""
 	}
-	return nil, err
+
+	const maxNamed = 5
+	var names []string
+	for _, delay := range delays[:min(len(delays), maxNamed)] {
+		names = append(names, delay.String())
+	}
+	if len(delays) > maxNamed {
+		names = append(names, fmt.Sprintf("and %d more", len(delays)-maxNamed))
+	}
+	return fmt.Sprintf("timers due after the timeout of %s: %s", timeout, strings.Join(names, ", "))
 }
 
 // scheduledEvent returns the first argument of the scheduled hook.

@@ -72,6 +72,7 @@
 //   - run_timers: setTimeout, setInterval and setImmediate, and how many may be pending
 //   - run_async: promises for Go work, and how many may be pending; run_async_context: the basis of AsyncLocalStorage
 //   - run_jobs: Go code that takes turns with promise reactions; run_flush: one flush for what a batch of jobs writes
+//   - run_finish: how a job waits for its timers
 //   - run_leftover: what happens to timers, fetches and bodies that a hook leaves unfinished
 //   - errors: the kinds of failure; errors_failure: which ones make a VM unusable; errors_position: stacks and
 //     positions; errors_properties: what other VMs can see of a thrown object

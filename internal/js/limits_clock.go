@@ -87,6 +87,15 @@ func (c *callClock) restart() {
 	c.timer.Reset(c.left)
 }
 
+// deadline returns when the time is up, unless the clock is paused or restarted before that.
+func (c *callClock) deadline() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.updateLeft()
+	return c.leftAt.Add(c.left)
+}
+
 func (c *callClock) endOverdue() {
 	if c.overdue != nil {
 		c.vm.engine.evictables.remove(c.overdue)

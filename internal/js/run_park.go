@@ -29,6 +29,14 @@ func Park(vm *VM, onEviction func()) (unpark func()) {
 // WaitWithoutTimers runs the completions of Go work until isOver returns true, but no timers, as if the call had ended.
 // Call it between [Run.Wait] and [Run.End]. The call's timeout still applies.
 func (r *Run) WaitWithoutTimers(isOver func() bool) error {
+	timers := &r.vm.loop.timers
+	timers.areHeld = true
+	defer func() { timers.areHeld = false }()
+	return r.runLoopUntil(isOver)
+}
+
+// runLoopUntil runs the event loop of a run that is done, until isOver returns true or the call fails.
+func (r *Run) runLoopUntil(isOver func() bool) error {
 	vm := r.vm
 	if vm.unusable {
 		return errUnusable
@@ -39,10 +47,8 @@ func (r *Run) WaitWithoutTimers(isOver func() bool) error {
 	runOnEventLoop := Subscribe(vm)
 	defer runOnEventLoop(func() {})
 
-	vm.loop.timers.areHeld = true
 	r.restartWith(never)
 	r.WaitUntil(isOver)
-	vm.loop.timers.areHeld = false
 
 	r.done = true
 	if r.err != nil {

@@ -14,6 +14,7 @@ import (
 type timer struct {
 	id       int64
 	due      time.Time
+	delay    time.Duration // that the script has asked for
 	interval time.Duration // repeat interval, or 0 for a timer that fires once
 	fn       goja.Callable
 	args     []goja.Value
@@ -172,11 +173,11 @@ func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 			entry := timer{fn: fn, due: time.Now()}
 			firstArg := 1 // the index of the first argument for the callback
 			if hasDelay {
-				d := delayToDuration(call.Argument(1))
-				entry.due = entry.due.Add(d)
+				entry.delay = delayToDuration(call.Argument(1))
+				entry.due = entry.due.Add(entry.delay)
 				firstArg = 2
 				if repeat {
-					entry.interval = max(d, time.Millisecond)
+					entry.interval = max(entry.delay, time.Millisecond)
 				}
 			}
 
@@ -192,7 +193,7 @@ func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 func Sleep(vm *VM, d time.Duration) goja.Value {
 	promise, resolve, _ := vm.rt.NewPromise()
 	fulfill := func(goja.Value, ...goja.Value) (goja.Value, error) { return nil, resolve(goja.Undefined()) }
-	vm.loop.timers.add(vm, timer{due: time.Now().Add(d), fn: fulfill})
+	vm.loop.timers.add(vm, timer{due: time.Now().Add(d), delay: d, fn: fulfill})
 	return vm.rt.ToValue(promise)
 }
 

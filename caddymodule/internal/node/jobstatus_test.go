@@ -97,6 +97,17 @@ func TestJobFailsUntilItSucceedsOrIsRemoved(t *testing.T) {
 	j.want("with a new schedule", false, 0)
 }
 
+func TestRunNamesDroppedTimers(t *testing.T) {
+	j := newTestJob(t, `export const scheduled = () => { setTimeout(() => {}, 36e5) }`)
+	j.run()
+
+	runs := j.node.Stats.Runs(t.Context(), traffic.Query{Limit: 10}).Runs
+	const want = "timers due after the timeout of 30s: 1h0m0s"
+	if len(runs) != 1 || runs[0].Error != "" || runs[0].Dropped != want {
+		t.Errorf("runs = %+v, want a successful one that has dropped %q", runs, want)
+	}
+}
+
 func TestRunWithoutItsLockHasFailed(t *testing.T) {
 	j := newTestJob(t, workingJob)
 	lock, err := j.node.Store.Lock(t.Context(), jobName(j.key))

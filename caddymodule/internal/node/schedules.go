@@ -139,13 +139,15 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 
 	secretGeneration, _ := n.Data.SecretGeneration(ctx) // 0 after an error, which differs from every generation
 	began := time.Now()
-	err := n.Gateway.RunScheduled(ctx, module, due)
+	dropped, err := n.Gateway.RunScheduled(ctx, module, due)
 	run.Took = time.Since(began)
 
 	// A module that was deleted meanwhile gets no event and no failure, because no later run could report its recovery.
 	if n.Gateway.CheckHasSchedule(module) == nil {
 		if err != nil {
 			run.Error = n.jobError(ctx, module, err, secretGeneration)
+		} else {
+			run.Dropped = dropped
 		}
 		run = n.Events().RecordRun(run, previous.Began, previous.Failure != nil)
 	}

@@ -119,7 +119,7 @@ func TestScheduledRunGetsTimeToEndAtShutdown(t *testing.T) {
 
 	ctx, stop := context.WithCancel(t.Context())
 	var run sync.WaitGroup
-	run.Go(func() { _ = n.Gateway.RunScheduled(ctx, m.Key(), time.Now()) })
+	run.Go(func() { _, _ = n.Gateway.RunScheduled(ctx, m.Key(), time.Now()) })
 	<-said
 	late, end := context.WithCancel(t.Context())
 	end()

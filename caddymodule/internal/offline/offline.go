@@ -191,7 +191,8 @@ func (g *Gateway) Tail() *tail.Hub { return g.node.Gateway.Tail }
 
 // RunScheduled runs the function `scheduled` of a module.
 func (g *Gateway) RunScheduled(ctx context.Context, namespace, module string) error {
-	return g.node.Gateway.RunScheduled(ctx, resource.MustKind("module").KeyOf(namespace, module), clock.Now())
+	_, err := g.node.Gateway.RunScheduled(ctx, resource.MustKind("module").KeyOf(namespace, module), clock.Now())
+	return err
 }
 
 // ServeHTTP serves r like a Caddy site with the `dgate` directive. The client IP is taken from the first entry of

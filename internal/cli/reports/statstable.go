@@ -212,9 +212,11 @@ func (s *commands) printRuns(list traffic.Runs) error {
 		if r.Took > 0 {
 			took = shortDuration(r.Took)
 		}
-		rows = append(rows, []any{
-			display.LocalTime(r.Time), r.Module, r.Namespace, r.Node, took, cmp.Or(r.Error, "ok"),
-		})
+		result := cmp.Or(r.Error, "ok")
+		if r.Dropped != "" {
+			result += ", but dropped " + r.Dropped
+		}
+		rows = append(rows, []any{display.LocalTime(r.Time), r.Module, r.Namespace, r.Node, took, result})
 	}
 	return s.printRows("TIME\tMODULE\tNAMESPACE\tNODE\tTOOK\tRESULT", "no runs", rows, list.More, list.Missing)
 }

@@ -2,7 +2,6 @@ package script
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -13,11 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// RunScheduled runs the module's hook named scheduled for the time due, and waits for the tasks that it has passed to
-// ctx.waitUntil. It logs the error that it returns.
+// RunScheduled runs the module's hook named scheduled for the time due, as [hook.RunScheduled] does. It logs the
+// error that it returns.
 func (b *Bundle) RunScheduled(
 	ctx context.Context, namespace *resource.Namespace, schedule string, due time.Time,
-) (err error) {
+) (dropped string, err error) {
 	b.runtime.tasks.add()
 	defer b.runtime.tasks.done()
 	defer func() {
@@ -30,23 +29,20 @@ func (b *Bundle) RunScheduled(
 
 	compiled, err := b.ensureCompiled(ctx)
 	if err != nil {
-		return fmt.Errorf("compile: %w", err)
+		return "", fmt.Errorf("compile: %w", err)
 	}
 
 	pool := compiled.pools.poolFor(nil) // nil selects the pool for live traffic, not that of a canary or rehearsal
 	vm, err := pool.Get(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer pool.Put(vm)
 
 	stats := &compiled.stats.hooks[hook.Scheduled]
 	began := time.Now()
 	info := hook.Info{Namespace: namespace, MaxBody: compiled.maxBody()}
-	awaitBackgroundTasks, err := hook.RunScheduled(ctx, vm, info, schedule, due)
-	if awaitBackgroundTasks != nil {
-		err = errors.Join(err, awaitBackgroundTasks())
-	}
+	dropped, err = hook.RunScheduled(ctx, vm, info, schedule, due)
 	if js.KindOf(err) == js.Cancelled && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -55,5 +51,5 @@ func (b *Bundle) RunScheduled(
 	if err != nil {
 		stats.Failures.Add(1)
 	}
-	return err
+	return dropped, err
 }

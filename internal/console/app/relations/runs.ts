@@ -10,6 +10,7 @@ interface Run {
   took: number;
   node: string;
   error?: string;
+  dropped?: string;
 }
 
 function item(run: Run): HTMLElement {
@@ -23,6 +24,7 @@ function item(run: Run): HTMLElement {
       run.error ? badge("failed", "bad") : badge("succeeded", "good"),
     ),
     run.error && h("span", { class: "reason" }, run.error),
+    run.dropped && h("span", { class: "reason" }, `Dropped ${run.dropped}`),
     // Nobody knows how long a killed run took.
     h("small", {}, run.took ? `${took(run.took)} on ${run.node}` : `on ${run.node}`),
   );
