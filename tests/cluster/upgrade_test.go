@@ -20,7 +20,13 @@ type feature struct{ path, body, marker string }
 
 // leveledFeatures are resources that the previous release would misread. Each feature of the open level needs a row.
 // When that level is released, its rows replace those of [releasedFeatures].
-var leveledFeatures = []feature{}
+var leveledFeatures = []feature{
+	{
+		"/api/v1/namespace/models",
+		`{"use": [{"llm": {"models": {"m": [{"price": {"input": 1, "output": 4, "cache_write_12h": 2.5}}]}}}]}`,
+		`"cache_write_12h"`,
+	},
+}
 
 // releasedFeatures are the newest that the previous release knows. Both releases must accept them at all times.
 var releasedFeatures = []feature{

@@ -52,6 +52,15 @@ func TestCostOfResponses(t *testing.T) {
 		`{"usage":{"prompt_tokens":3,"prompt_tokens_details":{"cached_tokens":2},"completion_tokens":5}}`, 50021)
 	charges("responses",
 		`{"usage":{"input_tokens":6,"input_tokens_details":{"cached_tokens":2,"cache_write_tokens":3}}}`, 321)
+
+	const longWrite = `{"usage":{"input_tokens":6,"input_tokens_details":{"cache_write_tokens":5,` +
+		`"cache_write_tokens_details":{"ttl_30m_tokens":2,"ttl_12h_tokens":3}}}}`
+	route(fields{"input": 1, "cache_write": 10, "cache_write_12h": 100, "output": 0})
+	charges("responses", longWrite, 321)
+	charges("responses", `data: {"response":`+longWrite+"}\n\n", 321)
+	route(fields{"input": 1, "cache_write": 10, "output": 0})
+	charges("responses", longWrite, 51)
+
 	route(fields{"input": 2, "output": 0})
 	charges("messages", whole, 20)
 	route(flatPrice(0))
@@ -61,10 +70,10 @@ func TestCostOfResponses(t *testing.T) {
 		charges("embeddings", `{"usage":{"prompt_tokens":20}}`, want)
 	}
 
-	awaitBill(g.Gateway, ",cost,50.000000,0.159029,", ",tokens,1000000000,198,")
-	g.WantText("the table", g.CLI("usage", "--by-plan", "-o", "table"), " 50.000000 ", " 0.159029 ")
-	g.WantText("JSON", g.CLI("usage", "-o", "json"), `"count":"cost","limit":50000000,"used":159029`)
-	g.WantText("ada", g.CLI("consumer", "usage", "ada", "-o", "table"), " 50.000000 ", " 0.159029 ", " 49.840971 ")
+	awaitBill(g.Gateway, ",cost,50.000000,0.159722,", ",tokens,1000000000,216,")
+	g.WantText("the table", g.CLI("usage", "--by-plan", "-o", "table"), " 50.000000 ", " 0.159722 ")
+	g.WantText("JSON", g.CLI("usage", "-o", "json"), `"count":"cost","limit":50000000,"used":159722`)
+	g.WantText("ada", g.CLI("consumer", "usage", "ada", "-o", "table"), " 50.000000 ", " 0.159722 ", " 49.840278 ")
 
 	route(flatPrice(1000))
 	for _, want := range []string{" 200 ", "the cost budget of 2000 in this month is used up"} {

@@ -10,14 +10,31 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
-// tokenCounts has numbers of tokens by kind. input includes cached and cacheWrite, and cacheWrite includes
-// oneHourCacheWrite.
-type tokenCounts struct{ input, cached, cacheWrite, oneHourCacheWrite, output int }
+// tokenCounts has numbers of tokens by kind. input includes cached and cacheWrite.
+type tokenCounts struct {
+	input, cached, cacheWrite, output int
+	longCacheWrites
+}
+
+// longCacheWrites are the parts of the cache writes that a provider keeps for longer, at a higher price.
+type longCacheWrites struct {
+	oneHourCacheWrite    int // Anthropic's
+	twelveHourCacheWrite int // OpenAI's
+}
+
+func (c *tokenCounts) add(other tokenCounts) {
+	c.input += other.input
+	c.cached += other.cached
+	c.cacheWrite += other.cacheWrite
+	c.oneHourCacheWrite += other.oneHourCacheWrite
+	c.twelveHourCacheWrite += other.twelveHourCacheWrite
+	c.output += other.output
+}
 
 // usage is what one model has used.
 type usage struct {
 	policy.Usage
-	oneHourCacheWrite int // the part of CacheWrite that Anthropic keeps for an hour, at a higher price
+	longCacheWrites
 }
 
 // iteration is work that Anthropic reports beside the message, such as compaction or an advisor.
@@ -143,4 +160,5 @@ func (u *usage) addCounts(counts tokenCounts) {
 	u.Output += counts.output
 	u.CacheWrite += counts.cacheWrite
 	u.oneHourCacheWrite += counts.oneHourCacheWrite
+	u.twelveHourCacheWrite += counts.twelveHourCacheWrite
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -216,9 +217,27 @@ func TestUnusualResponses(t *testing.T) {
 		},
 		"compaction": {
 			object(
-				`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"output_tokens":20},{"type":"message","input_tokens":1}]}}`,
+				`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"output_tokens":20},{"type":"message","input_tokens":1,"output_tokens":2}]}}`,
 			),
 			policy.Usage{Input: 11, Output: 22},
+		},
+		"turns of one model": {
+			object(`{"usage":{"input_tokens":30,"output_tokens":2,"iterations":[` +
+				`{"type":"message","input_tokens":10},{"type":"message","input_tokens":20,"output_tokens":2}]}}`),
+			policy.Usage{Input: 30, Output: 2},
+		},
+		"declined partway": {object(declinedAfter(500)), policy.Usage{Input: 30, Output: 502}},
+		"declined partway, streamed": {
+			stream(events(`{"message":{"usage":{"input_tokens":10,"output_tokens":1}}}`, declinedAfter(500))),
+			policy.Usage{Input: 30, Output: 502},
+		},
+		"declined before any output": {object(declinedAfter(0)), policy.Usage{Input: 20, Output: 2}},
+		"only compaction, streamed": {
+			stream(events(
+				`{"message":{"usage":{"input_tokens":100}}}`,
+				`{"usage":{"output_tokens":0,"iterations":[{"type":"compaction","input_tokens":100,"output_tokens":1}]}}`,
+			)),
+			policy.Usage{Input: 100, Output: 1},
 		},
 		"audio":               {response{media: "audio/mpeg", body: []byte("abcdefgh")}, estimated(0)},
 		"image without usage": {object(`{"b64_json":"` + strings.Repeat("A", 1<<20) + `"}`), estimated(2052)},
@@ -440,4 +459,11 @@ func BenchmarkEvents(b *testing.B) {
 			_, _ = reader.Write(event)
 		}
 	}
+}
+
+// declinedAfter returns Anthropic's usage for a fallback, whose first model has declined after some tokens of output.
+func declinedAfter(output int) string {
+	return `{"usage":{"input_tokens":20,"output_tokens":2,"iterations":[` +
+		`{"type":"message","input_tokens":10,"output_tokens":` + strconv.Itoa(output) + `},` +
+		`{"type":"fallback_message","input_tokens":20,"output_tokens":2}]}}`
 }

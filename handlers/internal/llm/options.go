@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -118,6 +119,16 @@ func (l *LLM) prepareModel(name string) error {
 	}
 	l.entries = append(l.entries, entries...)
 	return nil
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster].
+func (l *LLM) AdjustTraits(t *policy.Traits) {
+	hasNewPrice := func(e Entry) bool { return gjson.GetBytes(e.Price, halfDayWritePrice).Exists() }
+	for _, entries := range l.Models {
+		if slices.ContainsFunc(entries, hasNewPrice) {
+			t.Level = 23
+		}
+	}
 }
 
 // Lint implements [policy.Linter].

@@ -24,11 +24,12 @@ type price struct {
 
 // The kinds of tokens.
 const (
-	inputPrice      = "input"
-	outputPrice     = "output"
-	cachedPrice     = "cached"
-	cacheWritePrice = "cache_write"
-	hourWritePrice  = "cache_write_1h"
+	inputPrice        = "input"
+	outputPrice       = "output"
+	cachedPrice       = "cached"
+	cacheWritePrice   = "cache_write"
+	hourWritePrice    = "cache_write_1h"
+	halfDayWritePrice = "cache_write_12h"
 )
 
 // tokenKinds lists the kinds of tokens. Each comes after the fallback whose price it has if its own is omitted.
@@ -38,6 +39,7 @@ var tokenKinds = []struct{ name, fallback string }{
 	{cachedPrice, inputPrice},
 	{cacheWritePrice, inputPrice},
 	{hourWritePrice, cacheWritePrice},
+	{halfDayWritePrice, hourWritePrice},
 }
 
 const maxPrice = 1_000_000
@@ -78,7 +80,8 @@ func parsePrice(field string, data json.RawMessage) (*price, error) {
 
 	if len(members) > 0 {
 		return nil, policy.OptionError(field,
-			"has the unknown member %.50q: a price has input, output, cached, cache_write, cache_write_1h and tiers",
+			"has the unknown member %.50q: a price has input, output, cached, cache_write, cache_write_1h, "+
+				"cache_write_12h and tiers",
 			slices.Sorted(maps.Keys(members))[0])
 	}
 	return p, nil
@@ -100,8 +103,9 @@ func (p *price) cost(u usage) float64 {
 	return costOf(inputPrice, u.Input-u.Cached-u.CacheWrite) +
 		costOf(cachedPrice, u.Cached) +
 		costOf(outputPrice, u.Output) +
-		costOf(cacheWritePrice, u.CacheWrite-u.oneHourCacheWrite) +
-		costOf(hourWritePrice, u.oneHourCacheWrite)
+		costOf(cacheWritePrice, u.CacheWrite-u.oneHourCacheWrite-u.twelveHourCacheWrite) +
+		costOf(hourWritePrice, u.oneHourCacheWrite) +
+		costOf(halfDayWritePrice, u.twelveHourCacheWrite)
 }
 
 // priceOf returns the price of a model, or nil. model is the name that the provider of the current attempt has for it.

@@ -2,6 +2,7 @@ package llm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/tidwall/gjson"
 )
@@ -91,6 +92,7 @@ func readResponses(c *responseCounts, doc gjson.Result) {
 	c.input = highestCount(usage, "input_tokens")
 	c.cached = highestCount(usage, "input_tokens_details.cached_tokens")
 	c.cacheWrite = highestCount(usage, "input_tokens_details.cache_write_tokens")
+	c.twelveHourCacheWrite = highestCount(usage, "input_tokens_details.cache_write_tokens_details.ttl_12h_tokens")
 	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
 	c.hasFinalUsage = usage.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
@@ -105,8 +107,8 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 	// Only message_start has message.usage. Its counts are final only if the message has already stopped.
 	c.hasFinalUsage = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 
-	if iterations := usage.Get("iterations"); iterations.IsArray() {
-		c.iterations = extraIterations(iterations)
+	if iterations := usage.Get("iterations").Array(); len(iterations) > 0 {
+		readIterations(c, iterations, messageTokens(usage))
 	}
 }
 
@@ -123,24 +125,39 @@ func readMessageInput(c *responseCounts, usage gjson.Result) {
 		return
 	}
 
-	c.input = reported.input
-	c.cached = reported.cached
-	c.cacheWrite = reported.cacheWrite
+	replaceMessageCounts(c, reported)
+}
+
+// replaceMessageCounts replaces the counts of an earlier event.
+func replaceMessageCounts(c *responseCounts, reported tokenCounts) {
 	// message_delta may repeat the total of cache writes without saying how many of them last for an hour.
 	oneHourWrite := cmp.Or(reported.oneHourCacheWrite, c.oneHourCacheWrite)
+	c.tokenCounts = reported
 	c.oneHourCacheWrite = min(oneHourWrite, reported.cacheWrite)
 }
 
-// extraIterations returns the items of Anthropic's usage.iterations that the outer counts do not include: those that
-// are not messages.
-func extraIterations(list gjson.Result) []iteration {
-	var extra []iteration
-	for _, item := range list.Array() {
-		if kind := item.Get("type").Str; kind != "message" && kind != "fallback_message" {
-			extra = append(extra, iteration{model: item.Get("model").Str, tokenCounts: messageTokens(item)})
+// readIterations reads Anthropic's usage.iterations, which lists all that is billed. The outer counts cover only the
+// model that has answered, so they count only if the list has no message.
+func readIterations(c *responseCounts, items []gjson.Result, outer tokenCounts) {
+	isFallback := func(item gjson.Result) bool { return item.Get("type").Str == "fallback_message" }
+	hasFallback := slices.ContainsFunc(items, isFallback)
+
+	var messages tokenCounts
+	c.iterations = nil
+	for _, item := range items {
+		counts := messageTokens(item)
+		switch {
+		case isFallback(item):
+			messages.add(counts)
+		case item.Get("type").Str != "message":
+			c.iterations = append(c.iterations, iteration{model: item.Get("model").Str, tokenCounts: counts})
+		case hasFallback && counts.output == 0:
+			// Anthropic bills an attempt that is declined before any output only for some reasons, which change.
+		default:
+			messages.add(counts)
 		}
 	}
-	return extra
+	replaceMessageCounts(c, cmp.Or(messages, outer))
 }
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.

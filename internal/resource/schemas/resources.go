@@ -289,11 +289,12 @@ func (s *Set) policyOptionSchema(policy string, option policyinfo.Option) Schema
 	case "llm.models":
 		priceSchema := s.orVariable(Schema{"type": "number"})
 		price := Schema{
-			"input":          priceSchema,
-			"output":         priceSchema,
-			"cached":         priceSchema,
-			"cache_write":    priceSchema,
-			"cache_write_1h": priceSchema,
+			"input":           priceSchema,
+			"output":          priceSchema,
+			"cached":          priceSchema,
+			"cache_write":     priceSchema,
+			"cache_write_1h":  priceSchema,
+			"cache_write_12h": priceSchema,
 		}
 		price["tiers"] = Schema{"type": "object", "additionalProperties": priceSchema}
 
