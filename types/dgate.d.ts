@@ -517,7 +517,7 @@ declare namespace DGate {
 			window: string | number;
 			/** IANA time zone of a calendar period, such as `Europe/Berlin`. Default: UTC. */
 			timezone?: string;
-			/** The rate limit key: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one shared counter. If it expands to nothing, the key is the client IP address. Default: `{http.auth.user.id}`, the user or consumer. */
+			/** The rate limit key: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one shared counter. If it expands to nothing, the key is the client IP address. Default: the user or consumer. A calendar period prefers the consumer. */
 			by?: string;
 			/** Number of requests allowed at once in a sliding window; further ones are allowed at the average rate. Default: the limit. */
 			burst?: number;

@@ -58,7 +58,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		in = f
 	}
 
-	objs, err := readBackup(in)
+	objs, writerLevel, err := readBackup(in)
 	if err != nil {
 		// An unreadable backup is reported as one error, with 0 resources.
 		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
@@ -69,11 +69,15 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		message := "the remaining resources were not checked: " + err.Error()
 		findings = append(findings, finding{Level: "error", Message: message})
 	}
+	if writerLevel < state.FeatureLevel {
+		findings = append(findingsOf(nil, upgradeFindings(objs), nil), findings...)
+	}
 	return printReport(cmd, findings, len(objs), options)
 }
 
-// readBackup returns the resources of a backup in dependency order, without documents and secret values.
-func readBackup(in io.Reader) ([]resource.Object, error) {
+// readBackup returns the resources of a backup in dependency order, without documents and secret values, and the
+// feature level of the release that has written it.
+func readBackup(in io.Reader) (objs []resource.Object, writerLevel int, _ error) {
 	byKind := map[string][]resource.Object{}
 	isResourceKind := func(kind string) bool { return !state.IsInternalKind(kind) }
 	header, err := state.ScanBackup(in, isResourceKind, func(rec state.Record) error {
@@ -95,17 +99,16 @@ func readBackup(in io.Reader) ([]resource.Object, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if header.WriterLevel > state.FeatureLevel {
-		return nil, errors.New("it was written by a newer release; check it with that release or a later one")
+		return nil, 0, errors.New("it was written by a newer release; check it with that release or a later one")
 	}
 
-	var objs []resource.Object
 	for _, kind := range resource.AllKinds {
 		objs = append(objs, byKind[kind.Name]...)
 	}
-	return objs, nil
+	return objs, header.WriterLevel, nil
 }
 
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a

@@ -57,11 +57,7 @@ func (e *Env) ReportUsage(r *http.Request, usage Usage) {
 // API key the request has, or else the user. Anonymous requests are not billed.
 func (e *Env) billTokens(r *http.Request, u Usage) {
 	state := request.StateOf(r)
-	account, plan := request.AccountOf(r)
-	if c := state.Script.Identity.Consumer; c != nil { // an application pays for its users
-		account = ratelimit.Account{Consumer: c.Name}
-		plan = c.Plan
-	}
+	account, plan := request.PayerOf(r)
 	if account == (ratelimit.Account{}) {
 		return
 	}

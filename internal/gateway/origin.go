@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
@@ -53,6 +54,11 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 	}
 	return o
 }
+
+var _ fetch.ServiceTransport = (*origin)(nil)
+
+// RetryOn implements [fetch.ServiceTransport].
+func (o *origin) RetryOn() []int { return o.request.Service.Resource.RetryOn }
 
 // RoundTrip implements [http.RoundTripper].
 func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {

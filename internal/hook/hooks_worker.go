@@ -44,7 +44,7 @@ func (f *frame) webRequest() *goja.Object {
 
 	if httpmsg.IsWebSocketConnect(r) { // a WebSocket over HTTP/2 or HTTP/3
 		init.Header = handshakeHeader(r.Header)
-	} else if r.Body != nil && r.Body != http.NoBody {
+	} else if httpmsg.HasBody(r) {
 		f.attachClientBody(&init, r)
 	}
 	return fetch.NewRequest(f.vm, init)
@@ -53,7 +53,6 @@ func (f *frame) webRequest() *goja.Object {
 // attachClientBody makes the body of r that of init, and the scope's upload.
 func (f *frame) attachClientBody(init *fetch.RequestInit, r *http.Request) {
 	f.scope.upload = newUpload(r)
-	f.scope.upload.allArrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
 
 	body := io.Reader(f.scope.upload)
 	// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
@@ -65,11 +64,7 @@ func (f *frame) attachClientBody(init *fetch.RequestInit, r *http.Request) {
 		delete(init.Header, "Content-Length")
 	}
 
-	var waits *js.Waits
-	if r.ContentLength != 0 { // most requests have no body to wait for, and their hooks may need no clock
-		waits = js.WaitsOf(f.vm)
-	}
-	init.Body = clientBody{body, waits}
+	init.Body = clientBody{body, js.WaitsOf(f.vm)}
 	init.TooLargeError = bodyTooLargeError("request", f.scope.info.MaxBody)
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // SendPendingResponse sends the Response that a hook returned, unless the script has already streamed it. Call it last,
@@ -88,10 +89,14 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	switch {
 	case errors.Is(err, http.ErrBodyNotAllowed): // the status or method allows no body
 		return nil
-	case err == nil && n < answer.Size && s.r.Method != http.MethodHead:
+	case err != nil:
+		return err
+	case n < answer.Size && s.r.Method != http.MethodHead:
 		return io.ErrUnexpectedEOF
 	}
-	return err
+
+	httpmsg.WriteTrailers(s.w, answer.Trailer())
+	return nil
 }
 
 type sendBuffer [32 << 10]byte

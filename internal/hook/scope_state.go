@@ -87,6 +87,8 @@ type stateExtras struct {
 	message    *MessageCall              // set while a message hook runs
 
 	ranErrorHandler  bool // see State.NoteErrorHandler
+	mayRepeat        bool // see State.NoteMayRepeat
+	hasReceived503   bool // see State.HasReceived503
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader
 	readHeaders      *nameList     // the headers that its scripts have read
@@ -108,6 +110,15 @@ func (s *State) NoteErrorHandler() { s.ensureExtras().ranErrorHandler = true }
 
 // RanErrorHandler reports whether [State.NoteErrorHandler] has been called.
 func (s *State) RanErrorHandler() bool { return s.extras != nil && s.extras.ranErrorHandler }
+
+// NoteMayRepeat records that a [Repeater] may send the request through the later steps again.
+func (s *State) NoteMayRepeat() { s.ensureExtras().mayRepeat = true }
+
+// MayRepeat reports whether [State.NoteMayRepeat] has been called.
+func (s *State) MayRepeat() bool { return s.extras != nil && s.extras.mayRepeat }
+
+// HasReceived503 reports whether a hook has fetched a response with the status 503.
+func (s *State) HasReceived503() bool { return s.extras != nil && s.extras.hasReceived503 }
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 

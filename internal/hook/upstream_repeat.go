@@ -47,8 +47,7 @@ func (rp *Repeater) HeadersIncomplete(status int, h http.Header) bool {
 // canRepeat reports whether the request can be sent again.
 func (rp *Repeater) canRepeat() bool {
 	r := rp.request
-	bodyless := r.ContentLength == 0 || (r.ContentLength < 0 && r.ProtoMajor == 3) // HTTP/3 does not tell in advance
-	return bodyless && (r.Method == http.MethodGet || r.Method == http.MethodHead)
+	return !httpmsg.HasBody(r) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 
 // repeatedResponse is the response to a repeated request.

@@ -21,6 +21,13 @@ func (f *frame) IsOwnService(name string) bool {
 	return !f.handlesMessage() && !f.background.onlyBackgroundRemains() && name == f.scope.serviceName()
 }
 
+// NoteReceived503 implements [fetch.BilledScope].
+func (f *frame) NoteReceived503() {
+	if !f.handlesMessage() && !f.background.onlyBackgroundRemains() {
+		f.scope.ensureExtras().hasReceived503 = true
+	}
+}
+
 // NoteWaitForUpstream records that vm is kept for responseModifier until the upstream responds. cancel ends the
 // request to the upstream if vm has to give way; see [js.Keep].
 func (s *Scope) NoteWaitForUpstream(vm *js.VM, cancel context.CancelCauseFunc) {

@@ -85,6 +85,9 @@ func (s Step) Traits() policyinfo.Traits {
 	return policyinfo.TraitsOf(s.Policy, s.Options).WithDeclaredGuard(s.Guard)
 }
 
+// MayVerifyKey reports whether the step may identify a consumer by an API key.
+func (s Step) MayVerifyKey() bool { return s.Policy == "key-auth" || s.Policy == "auth" }
+
 // PolicyHolder is a resource with a list `use`.
 type PolicyHolder interface {
 	Object

@@ -132,7 +132,13 @@ func TestComparisonFindsChanges(t *testing.T) {
 // unstable matches what varies between two runs of one build. The group is the part that stays.
 var unstable = regexp.MustCompile(`(127\.0\.0\.1:|;t=|ttl=|Age: |Retry-After: )-?\d+|( Date: | X-Request-Id: ).*`)
 
-func maskUnstable(text string) string { return unstable.ReplaceAllString(text, "$1$2…") }
+// addedToProblem matches the members of a problem response that 0.12.0 lacks, in a quoted body. It leaves the others to
+// be compared, which an entry in .ci/differences.txt would not.
+var addedToProblem = regexp.MustCompile(`,\\"id\\":\\"[0-9a-f-]{36}\\",\\"error\\":\{[^}]*\}`)
+
+func maskUnstable(text string) string {
+	return unstable.ReplaceAllString(addedToProblem.ReplaceAllString(text, ""), "$1$2…")
+}
 
 // headerLines returns a line for each value of a header that a party has received.
 func headerLines(party string, header http.Header) string {

@@ -26,12 +26,18 @@ func TestOutageIsNotBilled(t *testing.T) {
 	g.Module("sorry", `export const errorHandler = () => new Response("sorry", { status: 500 })`)
 	g.Module("standby", `export const errorHandler = () => new Response("ok")`)
 	g.Module("worker", `export default { fetch: (request) => fetch(request) }`)
+	g.Module("closed", `export const requestModifier = () => new Response("back soon", { status: 503 })`)
+	proxyStep := "use: [caddy: reverse_proxy " + harness.NewUpstream(t, "up", harness.HTTP).URL + "]"
 
 	for name, tt := range map[string]struct{ route, request, billed string }{
 		"refused":        {"service: dead", "502 GET /r", "0"},
 		"error-page":     {"service: dead, modules: [sorry]", "500 GET /r", "0"},
 		"worker":         {"service: dead, modules: [worker]", "502 GET /r", "0"},
 		"maintenance":    {"use: [caddy: error 503]", "503 GET /r", "0"},
+		"page":           {"use: [caddy: respond closed 503]", "503 GET /r", "0"},
+		"module-page":    {"service: up, use: [module: closed]", "503 GET /r", "0"},
+		"worker-passes":  {"service: up, modules: [worker]", "503 GET /r?status=503", "1"},
+		"step-passes":    {proxyStep, "503 GET /r?status=503", "1"},
 		"standby":        {"service: dead, modules: [standby]", "200 GET /r", "1"},
 		"own-error":      {"service: up", "503 GET /r?status=503", "1"},
 		"crash":          {"service: crashing", "502 POST /r", "1"},

@@ -84,6 +84,10 @@ func (p *payments) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
+	action, asksToRetry := strings.CutSuffix(action, " later")
+	if asksToRetry {
+		w.Header().Set("Retry-After", "1")
+	}
 	status, _ := strconv.Atoi(action)
 	w.WriteHeader(cmp.Or(status, http.StatusCreated))
 	fmt.Fprint(w, body)
@@ -159,10 +163,13 @@ func TestIdempotencyRepeatsTheResponse(t *testing.T) {
 	otherMethod.Method = http.MethodPatch
 	for _, req := range []harness.Request{
 		otherBody, otherMethod, payment("/pay?b", "a"), payment("/pay/b", "a"),
-		payment("/pay", "a", "Host", "other.test"), payment("/pay", "a", "Authorization", "Bearer b"),
-		payment("/pay", "a", "Cookie", "s=b"), payment("/pay", "a", "X-Api-Key", "b"),
+		payment("/pay", "a", "Host", "other.test"),
 	} {
 		p.expect(req, "422 new another method")
+	}
+	for _, credential := range []string{"Authorization", "Cookie", "X-Api-Key"} {
+		got := p.expect(payment("/pay", "a", credential, "b=c"), "422 new credentials differ")
+		p.WantText("the refusal", got.Body, "may have been executed")
 	}
 	p.expectCount("a", 1)
 
@@ -259,6 +266,11 @@ func TestIdempotencyReleasesOnlyWhatWasNotExecuted(t *testing.T) {
 		return new Response(await res.text(), { status: res.status === 201 ? 503 : res.status });
 	} };`)
 	p.route("worker", "up", `[{"idempotency": {}}, {"module": "calling", "origin": true}]`)
+	p.route("worker-two", "two", `[{"idempotency": {}}, {"module": "calling", "origin": true}]`)
+	p.Module("by-name", `import { service } from "dgate";
+		export const requestHandler = (ctx) => service(ctx.options.service).fetch(ctx.request());`)
+	p.route("name", "", `[{"idempotency": {}}, {"module": "by-name", "options": {"service": "up"}}]`)
+	p.route("name-two", "", `[{"idempotency": {}}, {"module": "by-name", "options": {"service": "two"}}]`)
 	p.Module("local", `let count = 0;
 		export const requestHandler = (ctx) =>
 			new Response("local " + ++count, { status: Number(ctx.request().headers.get("X-Do") || 200) });`)
@@ -267,20 +279,36 @@ func TestIdempotencyReleasesOnlyWhatWasNotExecuted(t *testing.T) {
 	p.expect(payment("/limited", "", "X-Do", "201"), "201 new")
 	for _, c := range []struct{ route, action, first, second string }{
 		{"up", "429", "429 new", "201 new payment 2"},
-		{"up", "503", "503 new", "201 new payment 2"},
+		{"up", "401", "401 new", "201 new payment 2"},
+		{"up", "307", "307 new", "201 new payment 2"},
+		{"up", "308", "308 new", "201 new payment 2"},
+		{"up", "503 later", "503 new", "201 new payment 2"},
+		{"up", "503", "503 new", "503 replayed payment 1"},
+		{"up", "500 later", "500 new", "500 replayed payment 1"},
+		{"up", "302", "302 new", "302 replayed payment 1"},
+		{"up", "303", "303 new", "303 replayed payment 1"},
+		{"up", "403", "403 new", "403 replayed payment 1"},
+		{"up", "408", "408 new", "408 replayed payment 1"},
+		{"up", "425", "425 new", "425 replayed payment 1"},
 		{"up", "500", "500 new", "500 replayed payment 1"},
 		{"up", "400", "400 new", "400 replayed payment 1"},
 		{"up", "crash", "502 new", "502 new is unknown"},
 		{"hasty", "hold", "504 new", "502 new is unknown"},
 		{"two", "500", "500 new payment 1", "500 replayed payment 1"},
 		{"two", "503", "503 new payment 2", "201 new payment 3"},
-		{"as200", "503", "200 new hidden", "200 new hidden"},
+		{"as200", "429", "200 new hidden", "200 new hidden"},
 		{"as200", "crash", "200 new hidden", "502 new is unknown"},
 		{"as503", "201", "503 new hidden", "503 replayed hidden"},
 		{"limited", "201", "429 new", "201 new payment 1"},
 		{"caddy", "500", "500 new", "500 replayed payment 1"},
 		{"worker", "201", "503 new payment 1", "503 replayed payment 1"},
 		{"worker", "429", "429 new payment 1", "503 new payment 2"},
+		{"worker", "307", "307 new payment 1", "503 new payment 2"},
+		{"worker", "503", "503 new payment 1", "503 replayed payment 1"},
+		{"worker-two", "503", "503 new", "503 new"},
+		{"name", "503", "503 new payment 1", "503 replayed payment 1"},
+		{"name", "503 later", "503 new payment 1", "201 new payment 2"},
+		{"name-two", "503", "503 new payment 2", "201 new payment 3"},
 		{"local", "201", "201 new local", "201 replayed local"},
 		{"local", "308", "308 new local", "200 new local"},
 		{"local", "400", "400 new local", "200 new local"},
@@ -364,7 +392,7 @@ func TestIdempotencyBeforeLLM(t *testing.T) {
 	p.route("chat", "up", `[{"idempotency": {}},
 		{"llm": {"models": {"m": [{"service": "up"}, {"service": "other"}]}}}]`)
 
-	for action, attempts := range map[string]int{"500": 1, "crash": 1, "503": 2} {
+	for action, attempts := range map[string]int{"500": 1, "crash": 1, "503": 1, "503 later": 2, "429": 2} {
 		req := payment("/chat/v1/chat/completions", action, "X-Do", action, "Content-Type", "application/json")
 		req.Body = strings.NewReader(`{"model": "m"}`)
 		p.Do(req)

@@ -25,7 +25,8 @@ const (
 // startWithPlans returns a gateway with the consumers ada and gil, and a function that applies a file in which NAME
 // stands for a new name. The file must get no warning about the order of its steps.
 func startWithPlans(t *testing.T) (g *fixture.Gateway, apply func(name, file string)) {
-	g = fixture.StartWithKey(t, fixture.Caddyfile)
+	caddyfile := harness.Replace(fixture.Caddyfile, "storage memory", "storage memory\ndirectives reverse_proxy")
+	g = fixture.StartWithKey(t, caddyfile)
 	g.Put("consumer", "gil", fields{"plan": "gold"})
 	g.Put("key", "gil", fields{"consumer": "gil", "value": strings.TrimPrefix(goldKey, "X-API-Key=")})
 	g.Service("locked", fixture.Use(fixture.With("key-auth", fields{})), harness.NewUpstream(t, "up", harness.HTTP).URL)
@@ -133,10 +134,23 @@ func TestQuotaCountsAddressesWithoutChosenLogin(t *testing.T) {
 	}
 }
 
-func TestQuotaLimitsFailedLogins(t *testing.T) {
+func TestQuotaLocksOutNoValidKey(t *testing.T) {
 	t.Parallel()
 	g, apply := startWithPlans(t)
-	apply("q", quotaFile(planQuota, "service: up, use: [cors: {origins: ['https://a.test']}, key-auth: {}]"))
+	apply("q", quotaFile(planQuota, "service: locked"))
+
+	for range 5 {
+		g.Expect("401 GET /r " + badKey)
+	}
+	g.Expect("200 GET /r key")
+	wantBilled(g, "q", "ada=1 gil=0")
+}
+
+func TestSlidingLimitLimitsFailedLogins(t *testing.T) {
+	t.Parallel()
+	g, apply := startWithPlans(t)
+	limit := harness.Replace(planQuota, "month", "31d")
+	apply("q", quotaFile(limit, "service: up, use: [cors: {origins: ['https://a.test']}, key-auth: {}]"))
 	g.On("/open", nil)
 
 	// None of these is a failed login, and they all come from one address.
@@ -158,9 +172,8 @@ func TestQuotaLimitsFailedLogins(t *testing.T) {
 		401 GET /r
 		429 GET /r ` + badKey + `
 		429 GET /r key`)
-	wantBilled(g, "q", "ada=1 gil=13")
 
-	// The customers who share the address are not locked out for the rest of the month.
+	// The customers who share the address are not locked out for the rest of the window.
 	header := g.Send("GET /r key").Header
 	g.WantText("the policy", header.Get("RateLimit-Policy"), `"2/600s";q=2;w=600`)
 	if wait, err := strconv.Atoi(header.Get("Retry-After")); err != nil || wait > 11*60 {

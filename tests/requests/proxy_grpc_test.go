@@ -41,6 +41,7 @@ func TestGRPC(t *testing.T) {
 	g.Route("flushed", "flushed", "", fixture.Use(web))
 	g.Route("hook-first", "orders", "", fixture.Use(hook, web))
 	g.Route("hook-last", "orders", "", fixture.Use(web, hook))
+	g.Route("worker", "orders", `export default { fetch: (request) => fetch(request) }`, fixture.Use(web))
 	g.Route("guarded", "orders", "", fixture.Use(cors, web, fixture.With("key-auth", fields{})))
 
 	for name, test := range map[string]func(*testing.T, *fixture.Gateway){
@@ -71,7 +72,7 @@ func trailerFrame(lines string) string { return fmt.Sprintf("\x80\x00\x00\x00%c%
 func testGRPCWebTranslation(t *testing.T, g *fixture.Gateway) {
 	encode := func(data string) string { return base64.StdEncoding.EncodeToString([]byte(data)) }
 
-	for _, route := range []string{"plain", "flushed", "hook-first", "hook-last"} {
+	for _, route := range []string{"plain", "flushed", "hook-first", "hook-last", "worker"} {
 		for method, want := range map[string]string{
 			"Echo":     grpcHello + trailerFrame("grpc-message: \r\ngrpc-status: 0\r\nx-cost: 7\r\n"),
 			"Fail":     trailerFrame("grpc-message: no such order\r\ngrpc-status: 5\r\n"),
@@ -232,6 +233,13 @@ func testNativeGRPCStatus(t *testing.T, g *fixture.Gateway) {
 		err := conn.Invoke(t.Context(), "/flushed/shop.Orders/Fail", wrapperspb.String(""), wrapperspb.String(""))
 		if status.Code(err) != codes.NotFound {
 			t.Fatalf("call %d: got %v, want NotFound", i, err)
+		}
+	}
+
+	for method, want := range map[string]codes.Code{"Echo": codes.OK, "Fail": codes.NotFound, "FailLate": codes.Aborted} {
+		err := conn.Invoke(t.Context(), "/worker/shop.Orders/"+method, wrapperspb.String(""), wrapperspb.String(""))
+		if status.Code(err) != want {
+			t.Errorf("%s behind a Worker: got %v, want %v", method, err, want)
 		}
 	}
 }

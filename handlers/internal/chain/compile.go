@@ -59,9 +59,11 @@ type step struct {
 	isRecheck bool // it is the copy of such a step; see recheck.go
 	recheckAt int  // the position of that copy, or 0
 
-	isLogin       bool              // it may identify the user
-	precedesLogin bool              // it or a later step may do that
-	userLimit     request.UserLimit // the handler, if it is a limit that waits for a login; see waiting.go
+	isLogin          bool              // it may identify the user
+	precedesLogin    bool              // it or a later step may do that
+	precedesKey      bool              // it or a later step may verify an API key
+	precedesKeyGuard bool              // one of those is a guard for all requests, so that no step serves them before it
+	userLimit        request.UserLimit // the handler, if it is a limit that waits for a login; see waiting.go
 
 	precedesGuard bool                // it or a later step checks the client
 	late          request.LateHandler // the handler, if it waits for the last guard; see afterguards.go

@@ -13,7 +13,8 @@ import (
 
 // A quota of a namespace is listed before the logins of the routes, where it would see no user. So a limit that depends
 // on the user waits, and counts the request after the login. Its step stays in place: it limits the failed logins from
-// there, and its condition sees the request before a rewrite or the login has changed it.
+// there, and its condition sees the request before a rewrite or the login has changed it. A quota that counts consumers
+// also waits for an API key that is verified after a token.
 
 // loginLimiter is a limit that protects the login for which it waits.
 type loginLimiter interface {
@@ -25,7 +26,9 @@ type loginLimiter interface {
 
 // findWaitingLimits marks the logins, and the limits that may wait for them.
 func (c *compiled) findWaitingLimits(chain *gateway.Chain) {
-	loginsEnd := 0 // the position after the last step that may identify the user
+	// These are the positions after the last step that may identify the user, that may verify a key, and that does so as
+	// a guard.
+	var loginsEnd, keysEnd, keyGuardsEnd int
 	for i := range c.steps {
 		st := &c.steps[i]
 		// A caddy step or a plugin that is declared as a guard may name the user. A module cannot.
@@ -34,14 +37,24 @@ func (c *compiled) findWaitingLimits(chain *gateway.Chain) {
 		st.isLogin = st.traits.IdentifiesClients || isDeclared
 
 		// A recheck follows the route's modules, which may serve requests that the limit would then never count.
-		if st.isLogin && !st.isRecheck {
-			loginsEnd = st.nextPosition
+		if !st.isLogin || st.isRecheck {
+			continue
+		}
+
+		loginsEnd = st.nextPosition
+		if source.MayVerifyKey() {
+			keysEnd = st.nextPosition
+			if source.When == "" && st.traits.AdmitsAsGuard {
+				keyGuardsEnd = st.nextPosition
+			}
 		}
 	}
 
 	for i := range c.steps {
 		st := &c.steps[i]
 		st.precedesLogin = i < loginsEnd
+		st.precedesKey = i < keysEnd
+		st.precedesKeyGuard = i < keyGuardsEnd
 		if st.traits.WaitsForLogin {
 			st.userLimit, _ = st.handler.(request.UserLimit) // a rehearsal may have replaced it
 		}
@@ -50,7 +63,10 @@ func (c *compiled) findWaitingLimits(chain *gateway.Chain) {
 
 // mustWait reports whether the step is a limit that has to wait for the login of a request.
 func (st *step) mustWait(r *http.Request) bool {
-	return st.userLimit != nil && st.loginMayFollow(r) && !st.userLimit.KnowsUser(r)
+	if st.userLimit == nil || !st.loginMayFollow(r) {
+		return false
+	}
+	return !st.userLimit.KnowsUser(r) || (st.precedesKey && request.LacksConsumer(st.userLimit, r))
 }
 
 // loginMayFollow reports whether a login is still to come when a request gets to the step, or may be, because a module
@@ -89,6 +105,11 @@ func (c *compiled) isWaitOver(position int, r *http.Request, state *request.Stat
 	}
 
 	st := &c.steps[position]
+	lacksConsumer := func(w *request.WaitingLimit) bool { return request.LacksConsumer(w.Limit, r) }
+	if st.precedesKeyGuard && slices.ContainsFunc(waiting, lacksConsumer) {
+		return false
+	}
+
 	mayServe := !st.isLogin && !st.traits.CanRunOnCopy
 	return mayServe && waiting[0].Limit.KnowsUser(r)
 }

@@ -56,7 +56,7 @@ func parseKey(values []string) (string, error) {
 
 // readBody returns the body of a request, and puts it back for the upstream.
 func readBody(r *http.Request) ([]byte, error) {
-	if r.Body == nil || r.Body == http.NoBody {
+	if !httpmsg.HasBody(r) {
 		return nil, nil
 	}
 	if r.ContentLength > maxRequestBody {

@@ -172,21 +172,9 @@ func sizeOf(header http.Header) (size int) {
 	return size
 }
 
-// trailersIn returns the trailers that a handler has set, whether or not it has announced them.
+// trailersIn returns those trailers of a handler that may be repeated.
 func trailersIn(header http.Header) http.Header {
-	trailers := http.Header{}
-	for _, line := range header["Trailer"] {
-		for name := range strings.SplitSeq(line, ",") {
-			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
-			trailers[name] = header[name]
-		}
-	}
-	for prefixed, values := range header {
-		if name, ok := strings.CutPrefix(prefixed, http.TrailerPrefix); ok {
-			trailers[name] = values
-		}
-	}
-
-	maps.DeleteFunc(trailers, func(name string, values []string) bool { return !isStored(name) || values == nil })
+	trailers := httpmsg.TrailersIn(header)
+	maps.DeleteFunc(trailers, func(name string, _ []string) bool { return !isStored(name) })
 	return trailers.Clone() // it is stored on another goroutine
 }

@@ -264,7 +264,7 @@ func (c *call) tokensToReserve(choices, outputLimit float64) int {
 
 // readBody reads a request body of at most limit bytes. Its errors are rejections for the client.
 func readBody(r *http.Request, limit int64) ([]byte, error) {
-	if r.Body == nil || r.Body == http.NoBody {
+	if !httpmsg.HasBody(r) {
 		return nil, nil
 	}
 	if httpmsg.IsCompressed(r.Header) {

@@ -19,3 +19,12 @@ func AccountOf(r *http.Request) (_ ratelimit.Account, plan string) {
 		return ratelimit.Account{Issuer: strings.TrimSpace(who.ReportedIssuer()), User: key.Subject}, who.Field("plan")
 	}
 }
+
+// PayerOf is like [AccountOf], but returns the consumer if the request has an API key: an application pays for its
+// users.
+func PayerOf(r *http.Request) (_ ratelimit.Account, plan string) {
+	if c := StateOf(r).Script.Identity.Consumer; c != nil {
+		return ratelimit.Account{Consumer: c.Name}, c.Plan
+	}
+	return AccountOf(r)
+}

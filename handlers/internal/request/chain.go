@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/caddyserver/caddy/v2"
+
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -64,6 +66,21 @@ func (c *Counted) Has(key ratelimit.Key) bool {
 	return false
 }
 
+// KeepCounted records that a counter has counted the request for good, in case its steps run again. They do for each
+// attempt of llm, which has the extra state, and when a module needs the whole of a partial response.
+func (s *State) KeepCounted(key ratelimit.Key) {
+	if s.PeekExtra() != nil || s.Script.MayRepeat() {
+		extra := s.EnsureExtra()
+		extra.countedEarlier = &Counted{Key: key, Earlier: extra.countedEarlier}
+	}
+}
+
+// WasCountedEarlier reports whether [State.KeepCounted] has been called for a counter.
+func (s *State) WasCountedEarlier(key ratelimit.Key) bool {
+	extra := s.PeekExtra()
+	return extra != nil && extra.countedEarlier.Has(key)
+}
+
 // Throttled reports whether a rate limit has rejected the request, or a policy or module has responded with 429. w is
 // the writer that the next handler was given, and err is what it returned.
 func (s *State) Throttled(w http.ResponseWriter, err error) bool {
@@ -76,9 +93,9 @@ func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	return ResultStatus(w, err) == http.StatusTooManyRequests
 }
 
-// LostToOutage reports whether the request has failed without reaching an upstream, because none was available or the
-// node could not serve it. For w and err, see [State.Throttled].
-func (s *State) LostToOutage(w http.ResponseWriter, err error) bool {
+// LostToOutage reports whether the request has failed without reaching an upstream, because none was available, the
+// node could not serve it, or a step has responded with 503. For w and err, see [State.Throttled].
+func (s *State) LostToOutage(w http.ResponseWriter, r *http.Request, err error) bool {
 	if s.Reached {
 		return false
 	}
@@ -89,12 +106,24 @@ func (s *State) LostToOutage(w http.ResponseWriter, err error) bool {
 		return status >= http.StatusBadRequest
 	}
 
-	// The calls of a Worker or a caddy step leave no record, so only the error can tell.
+	if err == nil { // such as a maintenance page
+		return status == http.StatusServiceUnavailable && !s.stepHasReceived503(r)
+	}
+
+	// The failed calls of a Worker or a caddy step leave no record, so only the error can tell.
 	if status == http.StatusGatewayTimeout {
 		failed, ok := errors.AsType[*net.OpError](err)
 		return ok && failed.Op == "dial"
 	}
-	return err != nil && (status == http.StatusBadGateway || status == http.StatusServiceUnavailable)
+	return status == http.StatusBadGateway || status == http.StatusServiceUnavailable
+}
+
+// stepHasReceived503 reports whether an upstream has responded with 503 to a module, or to the reverse_proxy of a caddy
+// step.
+func (s *State) stepHasReceived503(r *http.Request) bool {
+	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	proxiedStatus, _ := repl.Get("http.reverse_proxy.status_code")
+	return proxiedStatus == http.StatusServiceUnavailable || s.Script.HasReceived503()
 }
 
 // FailedByGateway reports whether the request has got 502, 503 or 504 from the gateway, and not from its upstream. For

@@ -23,8 +23,8 @@ type Extra struct {
 	Cost *float64
 	// AllModelsPriced reports whether all models of a request have a price. It is nil unless llm is serving a call.
 	AllModelsPriced func(*http.Request) bool
-	// Billed lists the request quotas to whose totals an attempt has added.
-	Billed *Counted
+	// countedEarlier lists the counters in which an earlier pass through the steps has counted the request.
+	countedEarlier *Counted
 	// IsUnbilled is set for a request that quotas must not count, such as a repetition.
 	IsUnbilled bool
 

@@ -21,6 +21,7 @@ func Normalize(r *http.Request) {
 	RestorePathEscapes(r)
 	normalizeUpgrade(r)
 	DropConnectionFields(r.Header)
+	httpmsg.DetectMissingBody(r)
 }
 
 // NormalizeHost gives a request the canonical form of its host, unless that is malformed, which routing rejects.

@@ -95,14 +95,33 @@ func WriteProblemWith(w http.ResponseWriter, r *http.Request, status int, public
 		return
 	}
 
-	body, _ := json.Marshal(struct { // these types cannot fail
-		Status  int    `json:"status"`
-		Title   string `json:"title"`
-		Message string `json:"message"`
-	}{Status: status, Title: cmp.Or(http.StatusText(status), "Error"), Message: message})
+	Problem{Status: status, Title: cmp.Or(http.StatusText(status), "Error"), Message: message}.Write(w, r)
+}
 
-	h.Set("Content-Type", "application/problem+json")
-	w.WriteHeader(status)
+// Problem has the problem details (RFC 9457) of one of the gateway's own errors.
+type Problem struct {
+	Status  int    `json:"status"`
+	Title   string `json:"title"`
+	Message string `json:"message"`
+	// Errors lists what is wrong with the request. It may be nil.
+	Errors any `json:"errors,omitempty"`
+}
+
+// Write responds with p, and the ID of the request.
+func (p Problem) Write(w http.ResponseWriter, r *http.Request) {
+	// SDKs look for the message here. Stripe's ignores the status, and takes a body without this member for a success.
+	type sdkError struct {
+		Message string `json:"message"`
+	}
+
+	body, _ := json.Marshal(struct { // these types cannot fail
+		Problem
+		ID    string   `json:"id"`
+		Error sdkError `json:"error"`
+	}{Problem: p, ID: StateOf(r).Script.ID(), Error: sdkError{p.Message}})
+
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(p.Status)
 	_, _ = w.Write(append(body, '\n')) // it fails only if the client has left
 }
 

@@ -71,9 +71,8 @@ type uploadBody struct {
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
 // for a request that needs no protection. runsModules says whether a module may read the body after any status.
 func GuardUpload(w http.ResponseWriter, r *http.Request, runsModules bool) *Upload {
-	bodyless := r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody
 	inMemory := r.GetBody != nil
-	if r.ProtoMajor != 1 || bodyless || inMemory {
+	if r.ProtoMajor != 1 || !httpmsg.HasBody(r) || inMemory {
 		return nil
 	}
 

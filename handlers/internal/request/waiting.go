@@ -23,6 +23,19 @@ type UserLimit interface {
 	ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 }
 
+// ConsumerLimit is a [UserLimit] that may prefer the consumer of a request to its user.
+type ConsumerLimit interface {
+	UserLimit
+	// CountsConsumers reports whether it does.
+	CountsConsumers() bool
+}
+
+// LacksConsumer reports whether a limit counts consumers, and no API key of the request has been verified.
+func LacksConsumer(limit UserLimit, r *http.Request) bool {
+	quota, ok := limit.(ConsumerLimit)
+	return ok && StateOf(r).Script.Identity.Consumer == nil && quota.CountsConsumers()
+}
+
 // WaitingLimits returns the limits that wait for a login, in the order of their steps. The caller must not modify the
 // list.
 func (s *State) WaitingLimits() []*WaitingLimit {

@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // maxRecordedBody is the size of the largest body that a rehearsal records.
@@ -116,7 +117,7 @@ func (rec *recording) replayRequest(ctx context.Context, run *rehearsal.Run, w h
 	out := r.Clone(run.AttachTo(ctx))
 	data, complete := rec.requestBody.Bytes(r.ContentLength)
 	out.Body = http.NoBody
-	if r.Body != nil && r.Body != http.NoBody {
+	if httpmsg.HasBody(r) {
 		out.Body = &replayBody{Reader: bytes.NewReader(data), fullyRecorded: complete, run: run}
 	}
 

@@ -177,17 +177,11 @@ func reject(w http.ResponseWriter, r *http.Request, status int, violations []vio
 		return policy.Reject(status, "%s", reqState.Reason)
 	}
 
-	response, err := json.Marshal(map[string]any{
-		"title": "the request is not valid", "status": status, "errors": violations,
-	})
-	if err != nil {
-		return err
+	problem := request.Problem{
+		Status: status, Title: "the request is not valid", Message: reqState.Reason, Errors: violations,
 	}
-
-	w.Header().Set("Content-Type", "application/problem+json")
-	w.WriteHeader(status)
-	_, err = w.Write(append(response, '\n'))
-	return err
+	problem.Write(w, r)
+	return nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].

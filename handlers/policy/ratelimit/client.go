@@ -57,6 +57,23 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 	return addressClient(r)
 }
 
+// CountsConsumers implements [request.ConsumerLimit]. A calendar quota is what a consumer pays for, so it counts the
+// consumer even if a token names a user too, unless the option by says otherwise.
+func (l *RateLimit) CountsConsumers() bool { return l.Period != "" && l.By == "" }
+
+// countedConsumer returns the consumer of a request if the limit counts that in place of a user, or else nil.
+func (l *RateLimit) countedConsumer(r *http.Request) *identity.Consumer {
+	if !l.CountsConsumers() {
+		return nil
+	}
+	return request.StateOf(r).Script.Identity.Consumer
+}
+
+// consumerClient returns the client of a consumer, for a limit that counts users.
+func consumerClient(name string) client {
+	return client{kind: byUser, id: name, user: identity.ConsumerKey(name)}
+}
+
 // addressClient returns the client that a request's IPv4 address or IPv6 network identifies.
 func addressClient(r *http.Request) client {
 	address, _, _ := strings.Cut(policy.ClientIP(r), "%") // without the IPv6 zone

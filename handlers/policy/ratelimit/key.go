@@ -34,8 +34,8 @@ func currentPlace(state *request.State) place {
 // namespace returns the owner's namespace, or its name if the owner is a namespace.
 func (p place) namespace() string { return cmp.Or(p.owner.Namespace, p.owner.Name) }
 
-// countsUsers reports whether the option "by" has its default. So does a named limit that spells the default out, so
-// that it shares its counters with those that omit it.
+// countsUsers reports whether the option "by" is omitted. A named limit whose "by" is the user's ID counts as such too,
+// so that it shares its counters with those that omit it.
 func (l *RateLimit) countsUsers() bool {
 	return l.By == "" || (l.Name != "" && l.By == userIDPlaceholder)
 }

@@ -41,15 +41,16 @@ func knowsUser(r *http.Request, by string) bool {
 	return by == "" || expandBy(repl, by) != ""
 }
 
+// limitsFailedLogins is false for a calendar quota, whose figure says nothing about logins, and for a budget, because a
+// failed login uses no tokens.
+func (l *RateLimit) limitsFailedLogins() bool { return l.Period == "" && !l.isBudget() }
+
 // maxLockout bounds the window in which failed logins count. Customers may share an address, and one client with a
-// revoked key must not lock the others out for the rest of a month.
+// revoked key must not lock the others out for days.
 const maxLockout = 10 * time.Minute
 
 // failedLoginWindow returns the sliding window in which failed logins count.
 func (l *RateLimit) failedLoginWindow() time.Duration {
-	if l.calendar != nil {
-		return maxLockout
-	}
 	return min(time.Duration(l.Window), maxLockout)
 }
 
@@ -69,7 +70,7 @@ func (l *RateLimit) newFailedLoginRule() limitRule {
 func (l *RateLimit) LimitFailedLogins(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, waiting *request.WaitingLimit,
 ) error {
-	if l.isBudget() { // a failed login uses no tokens
+	if !l.limitsFailedLogins() {
 		return next.ServeHTTP(w, r)
 	}
 
@@ -122,6 +123,6 @@ func countsAsFailedLogin(r *http.Request, status int) bool {
 }
 
 var (
-	_ request.UserLimit = (*RateLimit)(nil)
-	_ request.UserLimit = (*Concurrency)(nil)
+	_ request.ConsumerLimit = (*RateLimit)(nil)
+	_ request.UserLimit     = (*Concurrency)(nil)
 )

@@ -59,8 +59,8 @@ type RateLimit struct {
 	Timezone string `json:"timezone,omitempty"`
 
 	// The rate limit key: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one
-	// shared counter. If it expands to nothing, the key is the client IP address. Default: `{http.auth.user.id}`, the
-	// user or consumer.
+	// shared counter. If it expands to nothing, the key is the client IP address. Default: the user or consumer. A
+	// calendar period prefers the consumer.
 	By string `json:"by,omitempty"`
 
 	// Number of requests allowed at once in a sliding window; further ones are allowed at the average rate. Default:
@@ -97,7 +97,7 @@ type RateLimit struct {
 
 	defaultRule     limitRule
 	planRules       map[string]limitRule
-	failedLoginRule limitRule // zero for a budget
+	failedLoginRule limitRule // zero unless limitsFailedLogins
 
 	eventReporter *request.Reporter // nil unless the limit is a shared budget
 }
@@ -176,7 +176,7 @@ func (l *RateLimit) validateAndDerive() (err error) {
 	if l.defaultRule, err = l.newRule("limit", l.Limit); err != nil {
 		return err
 	}
-	if !l.isBudget() {
+	if l.limitsFailedLogins() {
 		l.failedLoginRule = l.newFailedLoginRule()
 	}
 

@@ -26,7 +26,9 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	ctx := r.Context()
 	state := request.StateOf(r)
 	where, requester, rule := l.placeClientAndRule(r)
-	decision, counterKey := l.decide(r, where, requester, rule)
+	claim := l.newClaim(where, requester, rule) // it asks the limiter to admit and count one request
+	counterKey := claim.Key
+	decision := l.decide(r, &claim, where, requester)
 
 	header := w.Header()
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
@@ -39,12 +41,15 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		)
 	}
 
-	// Bill the request when it has ended, unless it is refunded or an earlier step has the same counter.
+	// Bill the request when it has ended, unless it is refunded or has been counted before.
 	earlierCounted := state.CountedLimits
 	refunded := false
-	if entry := l.billingEntry(r, where, rule); entry != nil && !earlierCounted.Has(counterKey) {
-		defer l.env.Limiter.ExpectBill(r)() // a shutdown waits until the request is billed
-		defer func() {                      // also if the response breaks off
+	if !earlierCounted.Has(counterKey) && !state.WasCountedEarlier(counterKey) {
+		entry := l.billingEntry(r, where, rule)
+		if entry != nil {
+			defer l.env.Limiter.ExpectBill(r)() // a shutdown waits until the request is billed
+		}
+		defer func() { // also if the response breaks off
 			if !refunded {
 				l.bill(state, counterKey, entry)
 			}
@@ -55,7 +60,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	err := next.ServeHTTP(w, r)
 	state.CountedLimits = earlierCounted
 
-	refunded = state.Throttled(w, err) || l.skipsFailure(state, w, err)
+	refunded = state.Throttled(w, err) || l.skipsFailure(w, r, err)
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, decision.Receipt)
 		// Correct the header, which still shows the request as counted.
@@ -69,7 +74,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 // skipsFailure reports whether a request has failed in a way that the limit does not count, or is a repetition. err is
 // its result.
-func (l *RateLimit) skipsFailure(state *request.State, w http.ResponseWriter, err error) bool {
+func (l *RateLimit) skipsFailure(w http.ResponseWriter, r *http.Request, err error) bool {
+	state := request.StateOf(r)
 	extra := state.PeekExtra()
 	switch {
 	case l.calendar == nil: // a sliding window slows down the retries during an outage
@@ -77,26 +83,25 @@ func (l *RateLimit) skipsFailure(state *request.State, w http.ResponseWriter, er
 	case extra != nil && extra.IsUnbilled:
 		return true
 	case l.SkipGatewayErrors == nil:
-		return state.LostToOutage(w, err)
+		return state.LostToOutage(w, r, err)
 	case *l.SkipGatewayErrors:
-		return state.LostToOutage(w, err) || state.FailedByGateway(w, err)
+		return state.LostToOutage(w, r, err) || state.FailedByGateway(w, err)
 	}
 	return false
 }
 
-// decide counts a request, unless an earlier step has counted it on the same counter. It returns whether the request
-// is within the limit, and the key of the client's counter.
-func (l *RateLimit) decide(
-	r *http.Request, where place, requester client, rule limitRule,
-) (ratelimit.Decision, ratelimit.Key) {
-	// A claim asks the limiter to admit and count one request.
-	claim := l.newClaim(where, requester, rule)
-	if request.StateOf(r).CountedLimits.Has(claim.Key) {
-		return l.decideAlreadyCounted(r, &claim, where, requester), claim.Key
+// decide reports whether a request is within the limit. It counts the request, unless the claim's counter has done so
+// before.
+func (l *RateLimit) decide(r *http.Request, claim *ratelimit.Claim, where place, requester client) ratelimit.Decision {
+	switch state := request.StateOf(r); {
+	case state.WasCountedEarlier(claim.Key):
+		claim.Mode = ratelimit.ModePeekCounted
+	case state.CountedLimits.Has(claim.Key):
+		return l.decideAlreadyCounted(r, claim, where, requester)
 	}
 
 	// If the request is a replay for a rehearsal, the live request's decision is reused.
-	return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim), claim.Key
+	return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim)
 }
 
 // addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
@@ -196,6 +201,10 @@ func (l *RateLimit) placeClientAndRule(r *http.Request) (where place, requester 
 	if !l.env.Site { // a directive of a Caddyfile site has the zero place
 		where = currentPlace(request.StateOf(r))
 	}
+	if consumer := l.countedConsumer(r); consumer != nil {
+		return where, consumerClient(consumer.Name), l.ruleOf(consumer.Plan)
+	}
+
 	plan, _ := repl.GetString("http.auth.user.plan")
 	return where, clientOf(r, repl, l.By, l.countsUsers()), l.ruleOf(plan)
 }

@@ -29,16 +29,14 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 	return func(yield func(limitInChain) bool) {
 		decoder := limitDecoder{env: &policy.Env{Limiter: limiter}, byOptions: map[string]*RateLimit{}}
 		for _, chain := range table.Chains() {
-			keyAuthAt := slices.IndexFunc(chain.Steps, func(s resource.Step) bool {
-				return s.Policy == "key-auth" || s.Policy == "auth"
-			})
+			keyAuthAt := slices.IndexFunc(chain.Steps, resource.Step.MayVerifyKey)
 			for i, step := range chain.Steps {
 				limit := decoder.limitOf(step)
 				if limit == nil {
 					continue
 				}
 
-				afterKeyAuth := keyAuthAt >= 0 && (keyAuthAt < i || limit.waitsForLogin(chain.Steps[:i]))
+				afterKeyAuth := keyAuthAt >= 0 && (keyAuthAt < i || limit.waitsForKey(chain.Steps[:i]))
 				if !yield(limitInChain{RateLimit: limit, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
@@ -47,13 +45,13 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 	}
 }
 
-// waitsForLogin reports whether the limit can count the user of a later login, given the steps before it.
-func (l *RateLimit) waitsForLogin(earlier []resource.Step) bool {
+// waitsForKey reports whether the limit can count the consumer of a later login, given the steps before it.
+func (l *RateLimit) waitsForKey(earlier []resource.Step) bool {
 	identifiesEveryone := func(s resource.Step) bool {
 		traits := s.Traits()
 		return traits.IdentifiesClients && traits.AdmitsAsGuard && s.When == ""
 	}
-	return l.DependsOnUser() && !slices.ContainsFunc(earlier, identifiesEveryone)
+	return l.CountsConsumers() || (l.DependsOnUser() && !slices.ContainsFunc(earlier, identifiesEveryone))
 }
 
 // limitDecoder decodes rate limits, once for all steps with the same options.
@@ -87,7 +85,7 @@ func Usage(
 ) []ratelimit.Quota {
 	quotas := map[quotaKey]*ratelimit.Quota{}
 	for limit := range limitsInChains(limiter, table) {
-		consumerClient, countsConsumer := limit.clientOfConsumer(consumer)
+		counted, countsConsumer := limit.clientOfConsumer(consumer)
 		isQuota := limit.Period != "" || time.Duration(limit.Window) >= ratelimit.MinQuotaWindow
 		if !countsConsumer || limit.namespace() != consumer.Namespace || !isQuota {
 			continue
@@ -96,7 +94,7 @@ func Usage(
 		rule := limit.ruleOf(consumer.Plan)
 		// A claim is a request to the limiter. Below, its mode is changed so that it reads the counter without
 		// counting.
-		claim := limit.newClaim(limit.place, consumerClient, rule)
+		claim := limit.newClaim(limit.place, counted, rule)
 		id := quotaKey{key: claim.Key, limit: rule.Limit(), timezone: limit.Timezone}
 		if quotas[id] == nil {
 			claim.Mode = limit.decideOnlyMode()
@@ -148,7 +146,7 @@ func sortedQuotas(quotas map[quotaKey]*ratelimit.Quota) []ratelimit.Quota {
 // than the consumer.
 func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	if l.countsUsers() {
-		return client{kind: byUser, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
+		return consumerClient(c.Name), true
 	}
 	if l.By == userIDPlaceholder {
 		return client{kind: byValue, id: c.Name, user: identity.ConsumerKey(c.Name)}, true

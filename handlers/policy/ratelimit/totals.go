@@ -32,6 +32,9 @@ func (l *RateLimit) billingEntry(r *http.Request, where place, rule limitRule) *
 		return nil
 	}
 	account, plan := request.AccountOf(r)
+	if l.CountsConsumers() {
+		account, plan = request.PayerOf(r)
+	}
 	if account == (ratelimit.Account{}) {
 		return nil
 	}
@@ -41,14 +44,10 @@ func (l *RateLimit) billingEntry(r *http.Request, where place, rule limitRule) *
 	}
 }
 
-// bill adds one request to a total. A limit that comes after llm runs once for each attempt, and only the first is
-// billed.
+// bill makes the count of a request final, and adds it to the total of entry, unless that is nil.
 func (l *RateLimit) bill(state *request.State, key ratelimit.Key, entry *ratelimit.Entry) {
-	if extra := state.PeekExtra(); extra != nil {
-		if extra.Billed.Has(key) {
-			return
-		}
-		extra.Billed = &request.Counted{Key: key, Earlier: extra.Billed}
+	state.KeepCounted(key)
+	if entry != nil {
+		l.env.Limiter.AddTotal(*entry, ratelimit.Amounts{Used: 1})
 	}
-	l.env.Limiter.AddTotal(*entry, ratelimit.Amounts{Used: 1})
 }

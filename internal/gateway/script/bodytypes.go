@@ -84,5 +84,6 @@ func (rn *Runner) MayRepeatRequest() bool {
 
 // SetRepeatHandler sets the handler that gets the request a second time, if the hook turns out to need that.
 func (rn *Runner) SetRepeatHandler(next Next) {
+	rn.state.NoteMayRepeat()
 	rn.repeater = hook.NewRepeater(rn.req, next, rn.state.Decisions().ReplacedHeaders)
 }

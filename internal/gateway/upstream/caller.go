@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -82,6 +83,9 @@ type caller struct {
 	host            string   // replaces the Host of each request, unless it is ""
 	scriptURL       *url.URL // the upstream that a script has chosen, or nil
 }
+
+// RetryOn returns that field of the service, for the policy idempotency.
+func (c *caller) RetryOn() []int { return c.request.Service.Resource.RetryOn }
 
 // RoundTrip implements [http.RoundTripper]. It sends r to the service in an [Exchange], which selects the upstream and
 // retries.
@@ -202,9 +206,12 @@ type responsePipe struct {
 
 func newResponsePipe(r *http.Request) *responsePipe {
 	body, w := io.Pipe()
+	res := &http.Response{
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: body, Trailer: http.Header{}, Request: r,
+	}
 	return &responsePipe{
 		header:        http.Header{},
-		res:           &http.Response{Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: body, Request: r},
+		res:           res,
 		body:          w,
 		headerWritten: make(chan struct{}),
 		failed:        make(chan error, 1),
@@ -226,7 +233,8 @@ func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
 			return
 		}
 		rp.WriteHeader(http.StatusOK)
-		_ = rp.body.CloseWithError(err) // it cannot fail, and a nil error means EOF
+		maps.Copy(rp.res.Trailer, httpmsg.TrailersIn(rp.header)) // as in net/http, they may be read after the body
+		_ = rp.body.CloseWithError(err)                          // it cannot fail, and a nil error means EOF
 	}()
 
 	err = handler()

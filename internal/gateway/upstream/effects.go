@@ -27,7 +27,7 @@ func (x *Exchange) mayHaveExecuted(res *http.Response) bool {
 	if res == nil {
 		return x.Stage >= http1.Connected
 	}
-	return !effects.IsRefusal(res.StatusCode)
+	return !effects.IsRefusal(res, x.Service.Resource.RetryOn)
 }
 
 // mustNotResend reports whether the request has to be executed at most once, and the current attempt may have been.

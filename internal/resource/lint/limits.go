@@ -16,6 +16,12 @@ var BackupWithoutUsage = define("backup-without-usage",
 		"0.4.0 or earlier. On new nodes, quotas and the usage report start at zero.",
 	"To bill for the time before the restore, use an exported report, the access log or the provider's figures.")
 
+// QuotaCountsConsumer is the rule for a backup of 0.12.0 or earlier with a quota that the upgrade changes.
+var QuotaCountsConsumer = define("quota-counts-consumer",
+	"A route needs both an API key and a user's login. Its calendar quota has counted each user, and counts the "+
+		"key's consumer after the upgrade. Only `caddy dgate check` reports this, for the backup of an older release.",
+	"To keep counting users, set `by: \"{http.auth.user.id}\"` before you upgrade.")
+
 var (
 	unstableLimitKey = define("unstable-limit-key",
 		"The value of a rate limit's `by` can change between requests of the same client, whose count then starts "+

@@ -5,6 +5,7 @@ package effects
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync/atomic"
 )
 
@@ -41,9 +42,18 @@ func Of(ctx context.Context) *Log {
 	return log
 }
 
-// IsRefusal reports whether an upstream says with a status that it has not executed the request.
-func IsRefusal(status int) bool {
-	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
+// IsRefusal reports whether a response says that its request has not been executed. retryOn is that of the service that
+// has sent it, if any.
+func IsRefusal(res *http.Response, retryOn []int) bool {
+	switch res.StatusCode {
+	case http.StatusTemporaryRedirect, http.StatusPermanentRedirect, http.StatusUnauthorized,
+		http.StatusTooManyRequests:
+		return true
+	case http.StatusServiceUnavailable:
+		// The timeouts of Express, Fastify and net/http send a bare 503 while the handler goes on.
+		return res.Header.Get("Retry-After") != "" || slices.Contains(retryOn, res.StatusCode)
+	}
+	return false
 }
 
 // Operation is something that may have an effect.

@@ -31,6 +31,7 @@ type Answer struct {
 	Socket io.ReadWriteCloser
 
 	stream               *goja.Object // the ReadableStream that Pump reads, or nil
+	fetched              *exchange    // the fetch whose body is the content, or nil
 	encodingHeaderCopied bool         // Content-Encoding appears to be copied from the replaced response
 }
 
@@ -73,6 +74,10 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 		// A 205 that the script has made has no body, but net/http enforces that only for 204 and 304.
 		delete(a.Header, "Content-Encoding")
 	case content != nil:
+		a.fetched = response.exchange
+		if content.goReader != nil { // the script may have given a fetched body to a new Response
+			a.fetched = content.goReader.exchange
+		}
 		a.setContent(ctx, response.classes.vm, content)
 	case a.encodingHeaderCopied: // there is no content that it could describe
 		delete(a.Header, "Content-Encoding")
@@ -146,6 +151,15 @@ func (a *Answer) encodeInMemory(vm *js.VM, b *body) {
 	e := encoder{vm: vm, answer: a, emit: replaceData}
 	const isLastChunk = true
 	vm.Must(e.write(b.data, isLastChunk))
+}
+
+// Trailer returns the trailers of the fetched response whose body is the content, or nil. Call it only after all of the
+// content has been read.
+func (a *Answer) Trailer() http.Header {
+	if a.fetched == nil {
+		return nil
+	}
+	return a.fetched.resp.Trailer
 }
 
 // IsInMemory reports whether all of the content is in memory.

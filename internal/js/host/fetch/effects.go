@@ -9,36 +9,43 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/effects"
 )
 
-// doAndRecordEffect is client.Do. It tells the [effects.Log] of the script's request if the call may have an effect.
-func doAndRecordEffect(client *http.Client, r *http.Request) (*http.Response, error) {
+// ServiceTransport is the transport of a service. Its retryOn declares whether 503 means that a request was not
+// executed.
+type ServiceTransport interface {
+	http.RoundTripper
+	RetryOn() []int
+}
+
+// effectRecorder tells the [effects.Log] of the script's request of each round trip that may have an effect.
+type effectRecorder struct{ transport http.RoundTripper }
+
+// RoundTrip implements [http.RoundTripper].
+func (t effectRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	log := effects.Of(r.Context())
 	if log == nil || r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
-		return client.Do(r)
-	}
-
-	// A redirect may follow a call that has been executed, so what comes of the next request proves nothing.
-	wasRedirected := false
-	watched := *client
-	watched.CheckRedirect = func(next *http.Request, via []*http.Request) error {
-		wasRedirected = true
-		return client.CheckRedirect(next, via)
+		return t.transport.RoundTrip(r)
 	}
 
 	call := log.Begin()
-	resp, err := watched.Do(r)
-	if !wasRedirected && wasRefused(resp, err) {
+	resp, err := t.transport.RoundTrip(r)
+	if t.wasRefused(resp, err) {
 		call.HadNoEffect()
 	}
 	return resp, err
 }
 
 // wasRefused reports whether a call has found no connection, or its server says that it has not executed it.
-func wasRefused(resp *http.Response, err error) bool {
-	if err == nil {
-		return effects.IsRefusal(resp.StatusCode)
+func (t effectRecorder) wasRefused(resp *http.Response, err error) bool {
+	if err != nil {
+		failed, ok := errors.AsType[*net.OpError](err)
+		return ok && failed.Op == "dial"
 	}
-	failed, ok := errors.AsType[*net.OpError](err)
-	return ok && failed.Op == "dial"
+
+	var retryOn []int
+	if service, ok := t.transport.(ServiceTransport); ok {
+		retryOn = service.RetryOn()
+	}
+	return effects.IsRefusal(resp, retryOn)
 }
 
 // withoutResend returns a request that [http.Transport] sends only once, if the script's request has to be executed at
