@@ -69,7 +69,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		message := "the remaining resources were not checked: " + err.Error()
 		findings = append(findings, finding{Level: "error", Message: message})
 	}
-	if writerLevel < state.FeatureLevel {
+	if writerLevel < upgradeLevel {
 		findings = append(findingsOf(nil, upgradeFindings(objs), nil), findings...)
 	}
 	return printReport(cmd, findings, len(objs), options)

@@ -10,6 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
+// upgradeLevel is the feature level of the release that has made the changes which upgradeFindings reports.
+const upgradeLevel = 23
+
 // upgradeFindings names the routes in the backup of an earlier release whose requests get another result in this one.
 func upgradeFindings(objs []resource.Object) (findings lint.Findings) {
 	stepsOf := map[resource.Key][]resource.Step{}
@@ -32,8 +35,9 @@ func upgradeFindings(objs []resource.Object) (findings lint.Findings) {
 		)
 		if hasQuotaThatCountedUsers(steps) {
 			findings = append(findings, lint.QuotaCountsConsumer.At(route.Key(), "",
-				`%s: its calendar quota will count the consumer of the API key instead of each user; `+
-					`to keep counting users, set by: "{http.auth.user.id}" before you upgrade`, route.Key()))
+				`%s: its calendar quota or budget will count the consumer of the API key instead of each user; `+
+					`to keep counting users, set by: "{http.auth.user.id}" before you upgrade, `+
+					`which resets the counts of one without a name`, route.Key()))
 		}
 	}
 	return findings

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -86,9 +87,9 @@ type stateExtras struct {
 	hookSpan   trace.Span                // see Scope.SetNextHookSpan
 	message    *MessageCall              // set while a message hook runs
 
-	ranErrorHandler  bool // see State.NoteErrorHandler
-	mayRepeat        bool // see State.NoteMayRepeat
-	hasReceived503   bool // see State.HasReceived503
+	ranErrorHandler  bool         // see State.NoteErrorHandler
+	mayRepeat        bool         // see State.NoteMayRepeat
+	billedCallFailed *atomic.Bool // see State.HasBilledCall; nil without such a call
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader
 	readHeaders      *nameList     // the headers that its scripts have read
@@ -117,8 +118,10 @@ func (s *State) NoteMayRepeat() { s.ensureExtras().mayRepeat = true }
 // MayRepeat reports whether [State.NoteMayRepeat] has been called.
 func (s *State) MayRepeat() bool { return s.extras != nil && s.extras.mayRepeat }
 
-// HasReceived503 reports whether a hook has fetched a response with the status 503.
-func (s *State) HasReceived503() bool { return s.extras != nil && s.extras.hasReceived503 }
+// HasBilledCall reports whether a call of a hook has reached the route's service, or has got the status 503.
+func (s *State) HasBilledCall() bool {
+	return s.extras != nil && s.extras.billedCallFailed != nil && !s.extras.billedCallFailed.Load()
+}
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 

@@ -3,6 +3,7 @@ package hook
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
@@ -21,10 +22,10 @@ func (f *frame) IsOwnService(name string) bool {
 	return !f.handlesMessage() && !f.background.onlyBackgroundRemains() && name == f.scope.serviceName()
 }
 
-// NoteReceived503 implements [fetch.BilledScope].
-func (f *frame) NoteReceived503() {
-	if !f.handlesMessage() && !f.background.onlyBackgroundRemains() {
-		f.scope.ensureExtras().hasReceived503 = true
+// NoteBilledCall implements [fetch.BilledScope].
+func (f *frame) NoteBilledCall(foundNoUpstream *atomic.Bool) {
+	if !f.handlesMessage() && !f.background.onlyBackgroundRemains() && !f.scope.info.State.HasBilledCall() {
+		f.scope.ensureExtras().billedCallFailed = foundNoUpstream
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 // failUnfinished is the message of an error of kind [Unfinished].
 const failUnfinished = "a fetch, write or other operation was canceled because the hook ended first: await it, pass it to ctx.waitUntil, or abort it if it is not needed"
 
+// whileWaitingForTimers continues the message of an error of kind [Timeout].
+const whileWaitingForTimers = " for its timers, after the hook had returned: clear those that are no longer needed"
+
 // UnfinishedWork is what has become of the work that a call has not awaited.
 type UnfinishedWork struct {
 	// Err is set if that work has failed, or was canceled because the call ended.
@@ -33,6 +36,9 @@ func (r *Run) finish() {
 	if vm.hasTimerBeforeTimeout() {
 		isOver := func() bool { return !vm.loop.hasUnfinishedWork() && !vm.hasTimerBeforeTimeout() }
 		if err := r.runLoopUntil(isOver); err != nil {
+			if r.err != nil && r.err.Kind == Timeout {
+				r.err.Message += whileWaitingForTimers
+			}
 			r.unfinished.Err = err
 			return
 		}

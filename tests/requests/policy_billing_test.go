@@ -177,6 +177,26 @@ func TestQuotaCountsUsersIfByNamesThem(t *testing.T) {
 	wantTotals(g, map[string]int64{"by eve": 1, "by joe": 1, "keyless eve": 1, "keyless joe": 1})
 }
 
+func TestQuotaThatWaitsForKeyLeavesOtherLimitsToTheUser(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Put("secret", "signing", fields{"data": signingSecret})
+	g.Module("noop", `export const requestModifier = () => {}`)
+
+	key, module := fixture.With("key-auth", fields{}), fields{"module": "noop"}
+	ofApp := fixture.With("rate-limit", fields{"name": "app", "limit": 100, "window": "month"})
+	ofUser := fixture.With("rate-limit", fields{"limit": 1, "window": "1h", "by": "{http.auth.user.id}"})
+	g.Route("first", "up", "", fixture.Use(ofUser, ofApp, tokenStep(), module, key))
+	g.Route("second", "up", "", fixture.Use(ofApp, ofUser, tokenStep(), module, key))
+
+	for _, request := range []string{"GET /first key ", "GET /second key "} {
+		g.Expect("200 " + request + tokenOfUser("eve"))
+		g.Expect("200 " + request + tokenOfUser("joe"))
+		g.Expect("429 " + request + tokenOfUser("eve"))
+	}
+	wantTotals(g, map[string]int64{"app ada": 4})
+}
+
 func TestRepetitionCountsOnceInSlidingLimit(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)

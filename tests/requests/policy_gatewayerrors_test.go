@@ -27,6 +27,12 @@ func TestOutageIsNotBilled(t *testing.T) {
 	g.Module("standby", `export const errorHandler = () => new Response("ok")`)
 	g.Module("worker", `export default { fetch: (request) => fetch(request) }`)
 	g.Module("closed", `export const requestModifier = () => new Response("back soon", { status: 503 })`)
+	g.Module("masking", `export default {
+		async fetch(request) {
+			const response = await fetch(request).catch(() => null);
+			return response?.ok ? response : new Response("try later", { status: 503 });
+		},
+	}`)
 	proxyStep := "use: [caddy: reverse_proxy " + harness.NewUpstream(t, "up", harness.HTTP).URL + "]"
 
 	for name, tt := range map[string]struct{ route, request, billed string }{
@@ -37,6 +43,9 @@ func TestOutageIsNotBilled(t *testing.T) {
 		"page":           {"use: [caddy: respond closed 503]", "503 GET /r", "0"},
 		"module-page":    {"service: up, use: [module: closed]", "503 GET /r", "0"},
 		"worker-passes":  {"service: up, modules: [worker]", "503 GET /r?status=503", "1"},
+		"masked-error":   {"service: up, modules: [masking]", "503 GET /r?status=500", "1"},
+		"masked-timeout": {"service: slow, modules: [masking]", "503 GET /r?delay=1m", "1"},
+		"masked-outage":  {"service: dead, modules: [masking]", "503 GET /r", "0"},
 		"step-passes":    {proxyStep, "503 GET /r?status=503", "1"},
 		"standby":        {"service: dead, modules: [standby]", "200 GET /r", "1"},
 		"own-error":      {"service: up", "503 GET /r?status=503", "1"},

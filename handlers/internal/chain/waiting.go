@@ -105,16 +105,22 @@ func (c *compiled) isWaitOver(position int, r *http.Request, state *request.Stat
 	}
 
 	st := &c.steps[position]
-	lacksConsumer := func(w *request.WaitingLimit) bool { return request.LacksConsumer(w.Limit, r) }
-	if st.precedesKeyGuard && slices.ContainsFunc(waiting, lacksConsumer) {
+	if st.isLogin || st.traits.CanRunOnCopy {
 		return false
 	}
-
-	mayServe := !st.isLogin && !st.traits.CanRunOnCopy
-	return mayServe && waiting[0].Limit.KnowsUser(r)
+	first := indexOfDue(waiting, r, st.precedesKeyGuard)
+	return first >= 0 && waiting[first].Limit.KnowsUser(r)
 }
 
-// runWaitingLimits runs the limits that wait, and then the steps from a position on.
+// indexOfDue returns the index of the first limit that need not wait for an API key, or -1. keyFollows says whether a
+// guard is still to verify one.
+func indexOfDue(waiting []*request.WaitingLimit, r *http.Request, keyFollows bool) int {
+	return slices.IndexFunc(waiting, func(w *request.WaitingLimit) bool {
+		return !keyFollows || !request.LacksConsumer(w.Limit, r)
+	})
+}
+
+// runWaitingLimits runs the waiting limits that are due, and then the steps from a position on.
 func (l *link) runWaitingLimits(position int, w http.ResponseWriter, r *http.Request) error {
 	rest := &link{run: l.run, resumeAt: int16(position), stepIndex: l.stepIndex}
 	hasPassed := false
@@ -124,7 +130,8 @@ func (l *link) runWaitingLimits(position int, w http.ResponseWriter, r *http.Req
 		return rest.ServeHTTP(w, r)
 	})
 
-	err := afterWaitingLimits(resume).ServeHTTP(w, r)
+	keyFollows := position < len(l.steps) && l.steps[position].precedesKeyGuard
+	err := afterDueLimits(resume, keyFollows).ServeHTTP(w, r)
 	if state := request.StateOf(r); !hasPassed && state.WasRateLimited {
 		rest.addLaterRefusals(w.Header(), r)
 	}
@@ -132,11 +139,15 @@ func (l *link) runWaitingLimits(position int, w http.ResponseWriter, r *http.Req
 }
 
 // afterWaitingLimits returns a handler that runs the limits that wait, if there are any, and then next.
-func afterWaitingLimits(next caddyhttp.Handler) caddyhttp.Handler {
+func afterWaitingLimits(next caddyhttp.Handler) caddyhttp.Handler { return afterDueLimits(next, false) }
+
+// afterDueLimits is like [afterWaitingLimits], but the quotas of consumers go on waiting if keyFollows is set.
+func afterDueLimits(next caddyhttp.Handler, keyFollows bool) caddyhttp.Handler {
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		state := request.StateOf(r)
 		waiting := state.WaitingLimits()
-		if len(waiting) == 0 {
+		first := indexOfDue(waiting, r, keyFollows)
+		if first < 0 {
 			return next.ServeHTTP(w, r)
 		}
 
@@ -145,10 +156,11 @@ func afterWaitingLimits(next caddyhttp.Handler) caddyhttp.Handler {
 		}
 
 		// An llm step before the login may send the request through it again, so the limit must wait again afterwards.
-		state.SetWaitingLimits(waiting[1:])
+		state.SetWaitingLimits(slices.Concat(waiting[:first], waiting[first+1:]))
 		defer state.SetWaitingLimits(waiting)
 
-		state.EnterStep(waiting[0].Chain, waiting[0].Index)
-		return waiting[0].Limit.ServeHTTP(w, r, afterWaitingLimits(next))
+		due := waiting[first]
+		state.EnterStep(due.Chain, due.Index)
+		return due.Limit.ServeHTTP(w, r, afterDueLimits(next, keyFollows))
 	})
 }

@@ -107,7 +107,7 @@ func (s *State) LostToOutage(w http.ResponseWriter, r *http.Request, err error) 
 	}
 
 	if err == nil { // such as a maintenance page
-		return status == http.StatusServiceUnavailable && !s.stepHasReceived503(r)
+		return status == http.StatusServiceUnavailable && !s.stepHasReachedUpstream(r)
 	}
 
 	// The failed calls of a Worker or a caddy step leave no record, so only the error can tell.
@@ -118,12 +118,12 @@ func (s *State) LostToOutage(w http.ResponseWriter, r *http.Request, err error) 
 	return status == http.StatusBadGateway || status == http.StatusServiceUnavailable
 }
 
-// stepHasReceived503 reports whether an upstream has responded with 503 to a module, or to the reverse_proxy of a caddy
-// step.
-func (s *State) stepHasReceived503(r *http.Request) bool {
+// stepHasReachedUpstream reports whether an upstream has worked on the request for a module, or has responded with 503
+// to the reverse_proxy of a caddy step.
+func (s *State) stepHasReachedUpstream(r *http.Request) bool {
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	proxiedStatus, _ := repl.Get("http.reverse_proxy.status_code")
-	return proxiedStatus == http.StatusServiceUnavailable || s.Script.HasReceived503()
+	return proxiedStatus == http.StatusServiceUnavailable || s.Script.HasBilledCall()
 }
 
 // FailedByGateway reports whether the request has got 502, 503 or 504 from the gateway, and not from its upstream. For

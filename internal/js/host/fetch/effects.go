@@ -37,8 +37,7 @@ func (t effectRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 // wasRefused reports whether a call has found no connection, or its server says that it has not executed it.
 func (t effectRecorder) wasRefused(resp *http.Response, err error) bool {
 	if err != nil {
-		failed, ok := errors.AsType[*net.OpError](err)
-		return ok && failed.Op == "dial"
+		return isDialError(err)
 	}
 
 	var retryOn []int
@@ -46,6 +45,11 @@ func (t effectRecorder) wasRefused(resp *http.Response, err error) bool {
 		retryOn = service.RetryOn()
 	}
 	return effects.IsRefusal(resp, retryOn)
+}
+
+func isDialError(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial"
 }
 
 // withoutResend returns a request that [http.Transport] sends only once, if the script's request has to be executed at

@@ -76,17 +76,11 @@ func (r *Response) Has(key string) bool { return key == "body" || slices.Contain
 // Delete implements goja.DynamicObject.
 func (r *Response) Delete(key string) bool { return !r.Has(key) }
 
-// BilledScope is the scope of a hook whose request a quota may bill. A 503 is free if the hook has made it, but not if it
-// comes from an upstream. Package hook implements the interface.
-type BilledScope interface {
-	NoteReceived503()
-}
-
 // newResponse wraps x.resp, the response to a fetch, in a JavaScript Response.
 func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
-	if scope, ok := c.vm.Scope().(BilledScope); ok && resp.StatusCode == http.StatusServiceUnavailable {
-		scope.NoteReceived503()
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		x.noteBilledCall(c.vm)
 	}
 
 	r := &Response{
