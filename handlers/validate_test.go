@@ -65,7 +65,7 @@ func TestValidate(t *testing.T) {
 			`{"item": "` + strings.Repeat("a", 110) + `"}`,
 			"",
 			413,
-			`{"field":"body","problem":"must have at most 110 bytes"}],"status":413`,
+			`{"field":"body","problem":"must have at most 110 bytes"}]`,
 		},
 		"other than JSON": {"POST", "/", `item=a`, "application/x-www-form-urlencoded", 415, `"status":415`},
 	}

@@ -134,7 +134,7 @@ var unstable = regexp.MustCompile(`(127\.0\.0\.1:|;t=|ttl=|Age: |Retry-After: )-
 
 // addedToProblem matches the members of a problem response that 0.12.0 lacks, in a quoted body. It leaves the others to
 // be compared, which an entry in .ci/differences.txt would not.
-var addedToProblem = regexp.MustCompile(`,\\"id\\":\\"[0-9a-f-]{36}\\",\\"error\\":\{[^}]*\}`)
+var addedToProblem = regexp.MustCompile(`(,\\"id\\":\\"[0-9a-f-]{36}\\")?,\\"error\\":\{[^}]*\}`)
 
 func maskUnstable(text string) string {
 	return unstable.ReplaceAllString(addedToProblem.ReplaceAllString(text, ""), "$1$2…")

@@ -302,6 +302,8 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 		}
 	}
 
+	body = problemID.ReplaceAll(body, nil)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	got := outcome{status: resp.StatusCode, header: resp.Header, body: string(body)}
@@ -386,3 +388,6 @@ func (s *system) checkLogs(t *testing.T) {
 		}
 	}
 }
+
+// problemID matches the value that differs between otherwise equal problem responses.
+var problemID = regexp.MustCompile(`,"id":"[0-9a-f-]{36}"`)

@@ -144,7 +144,9 @@ func (e *editor) rehearse(t *testing.T, change edit) {
 		if after.Status != before.Status {
 			t.Errorf("response after a change that nobody should see = %s, want status %d", after, before.Status)
 		}
-		if after.Body != before.Body {
+		// A problem response has the request's ID.
+		afterID, beforeID := after.Header.Get("X-Request-Id"), before.Header.Get("X-Request-Id")
+		if strings.Replace(after.Body, afterID, beforeID, 1) != before.Body {
 			t.Errorf("body after a change that nobody should see = %q, want still %q", after.Body, before.Body)
 		}
 		if len(after.Header) != len(before.Header) {
