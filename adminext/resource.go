@@ -184,7 +184,12 @@ func (c *call) putResource(obj resource.Object, body []byte) (change.Result, err
 		return change.Result{}, err
 	}
 
-	put := change.Change{Object: obj, If: cond, OmitsSuspension: batch.OmitsSuspension(obj.Key().Kind, body)}
+	put := change.Change{
+		Object:          obj,
+		If:              cond,
+		OmitsSuspension: batch.OmitsSuspension(obj.Key().Kind, body),
+		OmitsEdition:    batch.OmitsEdition(obj, body),
+	}
 	result, err := c.writer().ApplyOne(c.r.Context(), put)
 	c.writtenIndex = result.Index
 	c.logWarnings(result.Warnings)

@@ -100,7 +100,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	if problem := a.policies.Problem(); problem != nil {
 		status.Table.Policies = problem.Error()
 	}
-	status.Table.OpenGuards = slices.Concat(a.policies.OpenGuards(), a.node.Gateway.SkippedLogins())
+	status.Table.OpenGuards = slices.Concat(a.policies.OpenGuards(), a.node.Gateway.OpenModuleGuards())
 
 	status.SelfCheck = append(adminapi.Faults{}, a.node.SelfCheck()...)
 	status.Services = a.node.Gateway.ServiceProblems(ctx)

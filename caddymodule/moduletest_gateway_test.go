@@ -33,7 +33,8 @@ func TestGatewaysShareCodeButNoState(t *testing.T) {
 	// This engine has no host modules, so it accepts the import only if the gateways have left their code in the cache.
 	engine := js.NewEngine(js.Options{})
 	engine.UseScriptCache(runner.Scripts)
-	if _, err := engine.Compile(t.Context(), []js.Source{{Name: "m", Code: []byte(module)}}, js.Limits{}); err != nil {
+	source := js.Source{Name: "m", Code: []byte(module), StandardObjects: true}
+	if _, err := engine.Compile(t.Context(), []js.Source{source}, js.Limits{}); err != nil {
 		t.Errorf("compiling the module again: got %v, want the code from the runner's cache", err)
 	}
 }

@@ -312,11 +312,12 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) erro
 	return nil
 }
 
-// recordKeptData records an event for each document or key that a load has kept, although its files have changed.
+// recordKeptData records an event for each document, key or edition that a load has kept, although its files say
+// otherwise.
 func (a *App) recordKeptData(warnings lint.Findings) {
 	for _, f := range warnings {
 		isData := f.Resource.Kind == "document" || f.Resource.Kind == "key"
-		if f.Rule == lint.FileEditSkipped && isData {
+		if f.Rule == lint.FileEditSkipped && (isData || f.Field == "edition") {
 			subject := event.Subject{Namespace: f.Resource.Namespace, Task: filesTask}
 			a.node.Events().Add(time.Now(), event.Warning, subject, f.Message)
 		}
@@ -338,7 +339,7 @@ func withFileNames(resources manifest.Resources) []change.Listed {
 	listed := make([]change.Listed, len(resources))
 	for i, res := range resources {
 		file := res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)] // Place is file:line
-		listed[i] = change.Listed{Object: res.Object, File: file}
+		listed[i] = change.Listed{Object: res.Object, File: file, OmitsEdition: res.OmitsEdition}
 	}
 	return listed
 }

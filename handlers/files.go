@@ -125,6 +125,7 @@ func readSource(file string) (string, error) {
 // toModuleResources validates the names and types of script modules, and converts them to module resources. edition
 // selects the set of defaults for those resources.
 func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module, error) {
+	edition = cmp.Or(edition, resource.DefaultEdition)
 	out := make([]*resource.Module, len(modules))
 	seen := map[string]bool{}
 	for i, m := range modules {

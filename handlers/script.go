@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -47,8 +48,7 @@ type Script struct {
 	// The namespace of the modules' documents, secrets and cached values. Default: `default`.
 	Namespace string `json:"namespace,omitempty"`
 
-	// With 2027, hooks get standard `Headers`, and null for a missing query parameter.
-	// Default: 2026.
+	// The API of the hooks: 2027 has standard `Headers`, and 2026 is the original DGate's. Default: 2027.
 	Edition int `json:"edition,omitempty"`
 
 	// Resource limits for the modules. Unset limits are inherited from the dgate app.
@@ -96,6 +96,12 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	}
 	if h.site, err = h.app.Site(ctx, modules, h.Namespace, h.Limits); err != nil {
 		return err
+	}
+	if defect, found := h.site.OpenGuard(); found {
+		defect.Message = "has a guard that admits everyone: " + defect.Message
+		if err := sitedefect.RefuseIfNew(h, defect); err != nil {
+			return err
+		}
 	}
 
 	if h.Watch {

@@ -12,8 +12,7 @@ import _ "embed"
 //go:embed dgate.d.ts
 var Declarations string
 
-// Edition2027 has the declarations that are appended to [Declarations] in a project whose modules have edition 2027. An
-// edition is a line in a resource file that selects a set of defaults.
+// Edition2027 has the declarations that are appended to [Declarations] in a project whose modules have edition 2027.
 //
 //go:embed edition2027.d.ts
 var Edition2027 string

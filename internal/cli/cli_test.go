@@ -626,7 +626,7 @@ func TestHelp(t *testing.T) {
 		"ns help":              "List the namespaces\n",
 		"svc help":             "List the services of a namespace\n",
 		"help":                 "Show and manage cluster members\n",
-		"module create --help": "\n  dgate-cli module create hi payload@=hi.ts edition=2027\n",
+		"module create --help": "\n  dgate-cli module create hi payload@=hi.ts\n",
 		"route create -h":      "\n  dgate-cli route create hi paths=",
 		"svc mk -h":            "\n  dgate-cli service create users urls=http",
 		"doc help":             "List the documents of a collection\n",

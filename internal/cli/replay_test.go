@@ -98,7 +98,8 @@ func TestOutputMatchesOriginalCLI(t *testing.T) {
     "name": "m",
     "namespace": "ns1",
     "payload": "` + modulePayload + `",
-    "moduleType": "typescript"
+    "moduleType": "typescript",
+    "edition": 2027
   }
 ]
 

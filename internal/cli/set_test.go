@@ -44,7 +44,7 @@ func TestSet(t *testing.T) {
 		"a module's code": {
 			[]string{"mod mk m payload@=FILES/m.js tags=x"},
 			"mod set m payload@=FILES/m.ts -o table",
-			result{0, "NAME  NAMESPACE  MODULETYPE  TAGS\nm     default    typescript  x\n\n", ""},
+			result{0, "NAME  NAMESPACE  MODULETYPE  EDITION  TAGS\nm     default    typescript  2027     x\n\n", ""},
 			"mod get m -o source",
 			"let y: number",
 		},

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// typesCommand returns the command that prints the TypeScript declarations for modules. It needs no server. An edition
-// is a year that selects a set of defaults; the declarations of 2027 extend those of 2026.
+// typesCommand returns the command that prints the TypeScript declarations for modules. It needs no server. The
+// declarations of edition 2027 extend those of 2026.
 func (s *commands) typesCommand() *cobra.Command {
 	var edition int
 	cmd := &cobra.Command{
@@ -20,7 +20,7 @@ func (s *commands) typesCommand() *cobra.Command {
 		GroupID: session.GroupNode,
 		Long: "Print TypeScript declarations for the module API, for editors and " +
 			"compilers.\nThe header comment contains a matching tsconfig.json.",
-		Example:           "  " + s.ProgramName + " types --edition 2027 > dgate.d.ts",
+		Example:           "  " + s.ProgramName + " types > dgate.d.ts",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
@@ -36,6 +36,6 @@ func (s *commands) typesCommand() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&edition, "edition", resource.Edition2026, "`year` of the modules' edition: 2026 or 2027")
+	cmd.Flags().IntVar(&edition, "edition", resource.DefaultEdition, "`year` of the modules' edition: 2026 or 2027")
 	return cmd
 }

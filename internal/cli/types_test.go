@@ -14,7 +14,7 @@ func TestTypes(t *testing.T) {
 	if code != 0 || errs.String() != "" {
 		t.Fatalf("exit code %d, %s", code, errs.String())
 	}
-	if out.String() != types.Declarations {
+	if out.String() != types.Declarations+types.Edition2027 {
 		t.Error("something else than types/dgate.d.ts was printed")
 	}
 }

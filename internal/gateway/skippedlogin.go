@@ -63,13 +63,18 @@ func SkippedLoginProblem(module string) string {
 	)
 }
 
-// SkippedLogins describes the routes that have a [Route.SkippedLoginError].
-func (g *Gateway) SkippedLogins() (problems []string) {
+// OpenModuleGuards describes the routes that have a [Route.SkippedLoginError], and the modules that close their routes.
+func (g *Gateway) OpenModuleGuards() (problems []string) {
 	for _, n := range g.namespaces() {
 		for _, route := range n.Routes {
 			for _, rt := range append([]*Route{route}, route.shares...) {
 				if err := rt.SkippedLoginError(); err != nil {
 					problems = append(problems, err.Error())
+				}
+				for _, step := range rt.Scripts() {
+					if defect, found := step.Bundle.OpenGuard(); found {
+						problems = append(problems, fmt.Sprintf("%s: %s", step.Modules[0].Key(), defect.Message))
+					}
 				}
 			}
 		}

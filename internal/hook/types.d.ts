@@ -11,7 +11,7 @@ declare namespace DGate {
 	 */
 	interface Properties {}
 
-	/** Has the member 2027 if the modules have that edition. `dgate-cli types --edition 2027` adds it. */
+	/** Has the member 2027 if the modules have that edition. `dgate-cli types` adds it by default. */
 	interface Edition {}
 
 	/** The first type with edition 2027, and otherwise the second. */

@@ -13,11 +13,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// editionKey is the top-level key that selects the edition of its own file. An edition is a set of defaults.
+// editionKey is the top-level key that selects the edition of its own file.
 const editionKey = "edition"
 
 // editions has the defaults of each edition, by kind. There will be no further edition.
 var editions = map[string]map[string][]member{
+	"2026": {"module": {{"edition", mustMarshalJSON(resource.Edition2026)}}},
 	"2027": {
 		"namespace": {
 			{"denyByDefault", mustMarshalJSON(true)},
@@ -35,6 +36,9 @@ type edition struct {
 	line int
 }
 
+// hasSafeDefaults reports whether the edition gives defaults to namespaces and services, and not only to modules.
+func (e edition) hasSafeDefaults() bool { return editions[e.name]["namespace"] != nil }
+
 // readEdition finds the edition of a file, given the roots of its YAML documents. The edition may follow the resources,
 // or be in another document than they are. An unknown edition is recorded as an error.
 func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
@@ -51,7 +55,8 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 			name, err := l.converter.fieldToJSON(&resource.Field{Type: "int"}, value)
 			found = edition{name: string(name), line: key.Line}
 			if err != nil || editions[found.name] == nil {
-				l.recordErrorAt(found.line, "edition must be %d%s", resource.Edition2027, editionHint(found.name))
+				l.recordErrorAt(found.line, "edition must be %d, or %d for the original DGate's API%s",
+					resource.Edition2027, resource.Edition2026, editionHint(found.name))
 			}
 		}
 	}
@@ -60,14 +65,10 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 
 // editionHint returns the end of the error for an edition that files cannot have.
 func editionHint(name string) string {
-	year, err := strconv.Atoi(name)
-	switch {
-	case err != nil:
-		return ""
-	case year > resource.Edition2027:
+	if year, err := strconv.Atoi(name); err == nil && year > resource.Edition2027 {
 		return "; a later one needs a newer DGate"
 	}
-	return "; for the older defaults, remove this line"
+	return ""
 }
 
 // addDefaults adds the defaults of the fields that are not written in any of their spellings. A null counts as written,
@@ -117,7 +118,7 @@ func (l *loader) checkEditions() {
 func (l *loader) warnOfMixedEditions() {
 	firstWithEdition := map[string]Resource{} // by project
 	for _, r := range slices.Backward(l.resources) {
-		if r.edition.name != "" && !r.isPackagedDefaults() {
+		if r.edition.hasSafeDefaults() && !r.isPackagedDefaults() {
 			firstWithEdition[r.Metadata().Project] = r
 		}
 	}
@@ -125,7 +126,7 @@ func (l *loader) warnOfMixedEditions() {
 	warned := map[string]bool{}
 	for _, r := range l.resources {
 		withEdition, found := firstWithEdition[r.Metadata().Project]
-		if !found || r.edition.name == withEdition.edition.name {
+		if !found || r.edition.hasSafeDefaults() {
 			continue
 		}
 
@@ -169,7 +170,7 @@ func (l *loader) markRequiredNamespaces() {
 	}
 
 	for i, r := range l.resources {
-		if namespace := r.Key().Namespace; namespace != "" && r.edition.name != "" {
+		if namespace := r.Key().Namespace; namespace != "" && r.edition.hasSafeDefaults() {
 			l.resources[i].requiresNamespace = !listed[projectNamespace{r.Metadata().Project, namespace}]
 		}
 	}
@@ -231,7 +232,7 @@ func (rs Resources) NamespacesWithEdition() (all []required.Listed) {
 		}
 
 		// Another project's route expects the same settings if its own file has the edition.
-		if r.edition.name != "" || slices.Contains(namespace.Projects, r.Metadata().Project) {
+		if r.edition.hasSafeDefaults() || slices.Contains(namespace.Projects, r.Metadata().Project) {
 			namespace.ListedRoutes[r.Key().Name] = true
 		}
 	}

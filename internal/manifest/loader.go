@@ -33,10 +33,11 @@ type loader struct {
 	itemCount int     // how many resources it has listed so far
 
 	// These describe the resource that is being read.
-	unexpanded  lint.Findings       // warnings about variables that stay as text
-	misread     lint.Findings       // defects about variables of [Reader.EnvFaults]
-	templates   []resource.Template // its fields before their variables were expanded
-	fromEdition []string            // the names of the fields that the edition has supplied
+	unexpanded   lint.Findings       // warnings about variables that stay as text
+	misread      lint.Findings       // defects about variables of [Reader.EnvFaults]
+	templates    []resource.Template // its fields before their variables were expanded
+	fromEdition  []string            // the names of the fields that the edition has supplied
+	omitsEdition bool                // see [Resource.OmitsEdition]
 
 	// These collect the results of all files.
 	resources                Resources
@@ -271,6 +272,8 @@ func (l *loader) loadResource(kind *resource.Kind, item *yaml.Node) {
 	}
 
 	fields, l.fromEdition = l.edition.addDefaults(kind, fields)
+	l.omitsEdition = kind.Name == "module" && resource.OmitsEdition(encodeObject(fields))
+
 	// Without LookupEnv, variables stay unexpanded. The fields that have them may not decode, so they are set aside.
 	var undecoded []byte
 	if l.reader.LookupEnv == nil {
@@ -327,6 +330,7 @@ func (l *loader) addResource(obj resource.Object, line int, payload payloadFile,
 		Place:           place,
 		File:            payload.path,
 		Templates:       l.templates,
+		OmitsEdition:    l.omitsEdition,
 		itemIndex:       l.itemCount,
 		undecodedFields: undecoded,
 		edition:         l.edition,

@@ -181,6 +181,8 @@ type Resource struct {
 	File string
 	// Templates are the fields whose variables a plan must not show.
 	Templates []resource.Template
+	// OmitsEdition says that it is a module for which neither its entry nor its file names an edition.
+	OmitsEdition bool
 
 	itemIndex         int      // its position among the resources of its file, from 0
 	undecodedFields   []byte   // the fields that need [Reader.LookupEnv], if there is none

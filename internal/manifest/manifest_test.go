@@ -75,8 +75,8 @@ export const requestHandler = () => {}
 		`namespace {"name":"other"}`,
 		`service {"name":"s","urls":["http://a"],"namespace":"default","retries":3,"retryTimeout":50000000,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":false,"http2Only":false}`,
 		`service {"name":"s2","urls":["http://a"],"namespace":"default","retries":3,"retryTimeout":50000000,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":false,"http2Only":false}`,
-		`module {"name":"m","namespace":"default","payload":"ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKCkgPT4ge30K","moduleType":"typescript"}`,
-		`module {"name":"m","namespace":"other","payload":"MQ==","moduleType":"typescript"}`,
+		`module {"name":"m","namespace":"default","payload":"ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKCkgPT4ge30K","moduleType":"typescript","edition":2027}`,
+		`module {"name":"m","namespace":"other","payload":"MQ==","moduleType":"typescript","edition":2027}`,
 		`route {"name":"r","paths":["/r"],"methods":["GET"],"preserveHost":false,"stripPath":false,"service":"s","namespace":"default","modules":["m"]}`,
 	}
 

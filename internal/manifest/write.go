@@ -194,6 +194,14 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 		return nil, err
 	}
 
+	// A module without an edition has 2026 in the store, but the default in a file.
+	if module, ok := obj.(*resource.Module); ok {
+		delete(values, editionKey)
+		if !module.StandardObjects() {
+			values[editionKey] = mustMarshalJSON(resource.Edition2026)
+		}
+	}
+
 	keyFields := kind.KeyFields()
 	var fields []member
 	needsLiteral := false // a value looks like a variable, and must not be expanded when it is read

@@ -61,6 +61,10 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	if route, ok := obj.(*Route); ok && !d.isHandWritten {
 		route.fromResponse(members)
 	}
+	// The original DGate's programs, whose input is read leniently, expect its API.
+	if module, ok := obj.(*Module); ok && mode != Lenient && OmitsEdition(data) {
+		module.Edition = DefaultEdition
+	}
 	return obj, nil
 }
 

@@ -356,6 +356,10 @@ func FuzzDecode(f *testing.F) {
 		for _, kind := range AllKinds {
 			obj, err := Decode(kind, data, Lenient)
 			if strict, refused := Decode(kind, data, Strict); refused == nil {
+				if module, ok := strict.(*Module); ok && OmitsEdition(data) {
+					module.Edition = 0 // the only default in which the modes differ
+				}
+
 				switch {
 				case err != nil:
 					t.Errorf("lenient Decode of %s %q = %v, want success as with strict", kind.Name, data, err)

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/lib/schedule"
 )
 
@@ -19,7 +21,7 @@ var moduleKind = Kind{
 	Help:           "TypeScript or JavaScript that routes run.",
 	New:            func() Object { return &Module{Type: TypeScript} },
 	Examples: map[string][]string{
-		"create": {"hi payload@=hi.ts edition=2027"},
+		"create": {"hi payload@=hi.ts"},
 		"set":    {"hi payload@=hi.ts"},
 		"get":    {"hi", "hi -o source > hi.ts"},
 	},
@@ -31,12 +33,21 @@ const (
 	JavaScript = "javascript"
 )
 
-// The editions of modules. An edition selects a set of defaults. A module that states none behaves as one of
-// Edition2026.
+// The editions of modules, which select the API of their hooks.
 const (
+	// Edition2026 is the API of the original DGate. A stored module without an edition has it.
 	Edition2026 = 2026
+	// Edition2027 has standard objects, such as Headers.
 	Edition2027 = 2027
+	// DefaultEdition is that of a new module that names none; see [OmitsEdition].
+	DefaultEdition = Edition2027
 )
+
+// OmitsEdition reports whether the JSON of a module leaves its edition to the default. JSON with a version does not: it
+// is a response that a program sends back, and has what is stored.
+func OmitsEdition(data []byte) bool {
+	return gjson.GetBytes(data, "edition").Int() == 0 && !gjson.GetBytes(data, "version").Exists()
+}
 
 // CheckEdition returns an error unless edition is known, or 0 for none.
 func CheckEdition(edition int) error {
@@ -46,7 +57,7 @@ func CheckEdition(edition int) error {
 	return Invalid(
 		"edition",
 		strconv.Itoa(edition),
-		"must be %d, or %d for the older behavior",
+		"must be %d, or %d for the original DGate's API",
 		Edition2027,
 		Edition2026,
 	)
@@ -61,7 +72,7 @@ type Module struct {
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
 	Payload   []byte          `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
 	Type      string          `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
-	Edition   int             `json:"edition,omitempty" help:"With 2027, hooks get standard Headers, and null for a missing query parameter. Also applies to the code that the module imports. Default: 2026."`
+	Edition   int             `json:"edition,omitempty" help:"The API of its hooks and of the code that it imports: 2027 has standard Headers, and 2026 is the original DGate's. A new module gets 2027. A stored one without this field has 2026, and a PUT without it keeps the stored edition."`
 	Imports   []string        `json:"imports,omitempty" help:"Stored modules that this one can import by name. A change to one of them takes effect here too."`
 	Schedule  string          `json:"schedule,omitempty" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
 	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet" help:"Limits for this module's hooks and the code that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`

@@ -22,7 +22,7 @@ func TestModuleEdition(t *testing.T) {
 		g.Put("module", "r", fields{"edition": edition, "payload": []byte(code), "imports": []string{"lib"}})
 	}
 
-	for edition, want := range map[int]string{0: `[""]`, 2026: `[""]`, 2027: `[null]`} {
+	for edition, want := range map[int]string{2026: `[""]`, 2027: `[null]`} {
 		put(edition, `export { requestHandler } from "lib"`)
 		g.WantText("the imported hook", g.Send("GET /r").Body, want)
 	}

@@ -66,7 +66,7 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 			func(name string) fields { return fixture.Use(fields{"module": name}) },
 		} {
 			name := fmt.Sprintf("m%d-%d", i, form)
-			g.Module(name, code+"// "+name)
+			g.Put("module", name, fields{"payload": []byte(code + "// " + name), "edition": 2026}) // for up.status(n)
 			g.Route(name, "up", "", list(name))
 			got := g.Do(harness.Request{URL: "/" + name})
 			if got.Body != tt.want || (got.Status == http.StatusInternalServerError) != (tt.want == failed) {

@@ -138,7 +138,7 @@ func TestRequestOfHooks(t *testing.T) {
 			}`, nil)
 
 		e := g.Echo(harness.Request{URL: "/r", Header: http.Header{"X-Dgate-Route": {"admin"}}})
-		if e.Host != "inner.test" || e.Headers["X-Seen"] != "[]" {
+		if e.Host != "inner.test" || e.Headers["X-Seen"] != "[null]" {
 			t.Errorf("the upstream got the host %s, and the hook saw the route %s", e.Host, e.Headers["X-Seen"])
 		}
 	})

@@ -262,7 +262,7 @@ func TestPartialResponses(t *testing.T) {
 		{"", read, "GET /page?changes", part, 200, twoGETs, "another version", ""},
 		{"", `up.writeBody("new")`, "GET /page", part, 200, "GET", "new", "Content-Range"},
 		{"", `up.writeBody("new")`, "GET /page", known, 200, "GET HEAD", "text/html", "Etag"},
-		{"", `up.status(203) /* body */`, "GET /page", part, 203, twoGETs, "<a href", ""},
+		{"", `up.status = 203 /* body */`, "GET /page", part, 203, twoGETs, "<a href", ""},
 		{"", `up["write" + "Bo" + "dy"](await up["readBo" + "dy"]())`, "GET /page", part, 200, twoGETs, "<a href", ""},
 		{html, ifPage + redact, "GET /page", part, 200, twoGETs, redacted, ""},
 		{html, redact, "GET /page", parts, 200, "GET HEAD GET", redacted, ""},

@@ -55,6 +55,7 @@ func TestRefusalIsNoFailure(t *testing.T) {
 		g.Service(name, fixture.Use(guard.step), down)
 	}
 	g.Service("open", nil, down)
+	g.Edition = 2026 // for upstream.status(n)
 	for name, code := range fallbacks {
 		code = strings.ReplaceAll(code, "STANDBY", standby.URL)
 		g.Module(name+"-fallback", `import { service } from "dgate";

@@ -47,7 +47,7 @@ func checkProbes(g *fixture.Gateway,
 		route := fmt.Sprintf("%s%d", strings.ToLower(strings.NewReplacer("/", "-", "Test", "").Replace(t.Name())), n)
 		fill := strings.NewReplacer("UP", up.URL, "HERE", "/"+route, "DIAL", strings.TrimPrefix(up.URL, "http://"))
 		t.Run(name, func(t *testing.T) {
-			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
+			g := &fixture.Gateway{Caddy: g.Caddy, T: t, Edition: 2026} // some rows use the original's API
 			g.Route(route, service, fill.Replace(module(row.code)), fields{"paths": []string{"/" + route + "/{id}/*"}})
 			req := row.send
 			if req.URL == "" {

@@ -39,7 +39,7 @@ func testBrokenBodyInHook(t *testing.T) {
 	g.Route(
 		"caught",
 		"up",
-		`export const responseModifier = async (ctx, up) => { try { await up.readBody() } catch (e) { up.status(203).writeBody("instead") } }`,
+		`export const responseModifier = async (ctx, up) => { try { await up.readBody() } catch (e) { up.status = 203; up.writeBody("instead") } }`,
 		nil,
 	)
 
@@ -228,7 +228,7 @@ func testRequestIsSettable(t *testing.T) {
 	for name, tt := range tests {
 		n++
 		t.Run(name, func(t *testing.T) {
-			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
+			g := &fixture.Gateway{Caddy: g.Caddy, T: t, Edition: 2026}
 			route := fmt.Sprintf("set%d", n)
 			g.Route(
 				route, "up", "export const requestModifier = (ctx) => { const q = ctx.request();\n"+tt.code+"\n}", nil,

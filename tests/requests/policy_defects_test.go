@@ -79,6 +79,8 @@ func TestDefectsInBackupOfEarlierRelease(t *testing.T) {
 		return g.CLI("apply", "-f", "resources.yaml", "--strict")
 	}
 
+	project = "edition: 2026\n" + project // that of the stored modules
+
 	// The unchanged resources block no other change.
 	project += "  - {name: new, paths: [/new], use: [caddy: respond ok]}\n"
 	g.WantText("applying the project", apply(project), "applied", "needs a correction")

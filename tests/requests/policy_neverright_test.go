@@ -56,7 +56,7 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 	route := fields{"paths": []string{"/u/*"}, "service": "shop", "rewrite": "/v2/$1"}
 	check("a rewrite with $1", g.TryPut("route", "r", route), "the wildcard as {*}")
 
-	module := fields{"payload": []byte(`export const requestModifier = (ctx) => {
+	module := fields{"edition": 2026, "payload": []byte(`export const requestModifier = (ctx) => {
 		if (ctx.request().headers.get("Authorization") === null) { return new Response(null, { status: 401 }); }
 	};`)}
 	check("a module that tests for null", g.TryPut("module", "m", module), "never null; use has")

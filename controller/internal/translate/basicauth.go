@@ -34,7 +34,7 @@ var (
 func (n *nginxIngress) basicAuthStep(a *action) fields {
 	g := n.gateway
 	if g.basicAuthModule == nil {
-		body := fields{"payload": basicAuthModule, "moduleType": "javascript"}
+		body := fields{"payload": basicAuthModule, "moduleType": "javascript", "edition": originalEdition}
 		g.basicAuthModule = g.buildResource("module", "basic-auth", g.Ref, body)
 	}
 	options := fields{"realm": n.nginxValues["auth-realm"]}

@@ -72,7 +72,7 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 func (a *action) authSteps(call authCall, serverResources []*Resource) []fields {
 	g := a.gateway
 	if g.authModule == nil {
-		body := fields{"payload": authModule, "moduleType": "javascript"}
+		body := fields{"payload": authModule, "moduleType": "javascript", "edition": originalEdition}
 		g.authModule = g.buildResource("module", "external-auth", g.Ref, body)
 	}
 

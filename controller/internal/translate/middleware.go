@@ -238,6 +238,9 @@ func (m *middleware) parseKeyReference(
 	return ref, parts[1], ref.Namespace + "_" + ref.Name + "_" + parts[1], nil
 }
 
+// originalEdition is the edition of the controller's own modules, and of a Middleware that names none.
+const originalEdition = 2026
+
 // bindModule replaces the "module" member of a step, or of the options of a policy that runs one, with the name of a
 // DGate module that has the code from a ConfigMap. It also binds the secret in the "options" member.
 func (m *middleware) bindModule(stepOrOptions fields) *problem {
@@ -253,12 +256,11 @@ func (m *middleware) bindModule(stepOrOptions fields) *problem {
 
 	source := cmp.Or(m.lastValidSources[moduleName], configMap.Data[key])
 	m.sources[moduleName] = source
-	body := fields{"payload": []byte(source)}
+	body := fields{"payload": []byte(source), "edition": cmp.Or(m.edition, originalEdition)}
 	// Other Middlewares may use the same key with another edition or source, so each variant gets a prefix. A prefix
 	// ends in a dot, which no namespace has in its name.
 	if m.edition != 0 {
 		moduleName = fmt.Sprint(m.edition, ".", moduleName)
-		body["edition"] = m.edition
 	}
 	if source != configMap.Data[key] {
 		moduleName = "last-valid." + moduleName

@@ -46,20 +46,29 @@ func Check(ctx caddy.Context, env *policy.Env, handler Directive) (closed, refus
 
 	defects, _ := policy.Findings(handler, policy.LintContext{}).SplitDefects()
 	for _, defect := range defects {
-		key := directiveDefect{module: handler.CaddyModule().ID, message: defect.Message}
-		if _, isOld := presentAtStart.Load(key); !isOld && servesSites() {
-			return nil, errors.New("this directive " + defect.Message)
+		if err := RefuseIfNew(handler, defect); err != nil {
+			return nil, err
 		}
-		presentAtStart.Store(key, true)
 
 		if defect.Rule != lint.OpenGuard {
 			ctx.Logger().Error("this directive " + defect.Message)
 			continue
 		}
 		ctx.Logger().Error("this directive responds with 503 until it is corrected: it " + defect.Message)
-		closed = caddyhttp.Error(http.StatusServiceUnavailable, fmt.Errorf("%s %s", key.module.Name(), defect.Message))
+		name := handler.CaddyModule().ID.Name()
+		closed = caddyhttp.Error(http.StatusServiceUnavailable, fmt.Errorf("%s %s", name, defect.Message))
 	}
 	return closed, nil
+}
+
+// RefuseIfNew returns an error if a reload adds a defect to a site's handler.
+func RefuseIfNew(handler caddy.Module, defect lint.Finding) error {
+	key := directiveDefect{module: handler.CaddyModule().ID, message: defect.Message}
+	if _, isOld := presentAtStart.Load(key); !isOld && servesSites() {
+		return errors.New("this directive " + defect.Message)
+	}
+	presentAtStart.Store(key, true)
+	return nil
 }
 
 // servesSites reports whether Caddy runs a configuration with sites, which the one being provisioned would replace.

@@ -165,6 +165,7 @@ func decodeOperation(raw json.RawMessage, namespace string) (change.Change, erro
 	}
 	c.Object, err = op.decodePut(kind, namespace)
 	c.OmitsSuspension = OmitsSuspension(op.Kind, op.Put)
+	c.OmitsEdition = OmitsEdition(c.Object, op.Put)
 	return c, err
 }
 
@@ -172,6 +173,12 @@ func decodeOperation(raw json.RawMessage, namespace string) (change.Change, erro
 // that from suspended: false.
 func OmitsSuspension(kind string, data []byte) bool {
 	return kind == "consumer" && !gjson.GetBytes(data, "suspended").IsBool()
+}
+
+// OmitsEdition returns [change.Change.OmitsEdition] for a resource and the JSON that it was decoded from.
+func OmitsEdition(obj resource.Object, data []byte) bool {
+	module, ok := obj.(*resource.Module)
+	return ok && module.Edition == resource.DefaultEdition && resource.OmitsEdition(data)
 }
 
 // validate checks that the fields of op fit together, and returns the kind that it names.

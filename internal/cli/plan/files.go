@@ -254,6 +254,9 @@ func (in *Input) Plan(
 	if err := p.refuseDefects(s); err != nil {
 		return nil, err
 	}
+	if err := p.refuseUnintendedEditions(s); err != nil {
+		return nil, err
+	}
 	if err := printEditionWarnings(ctx, s, client, files, removals); err != nil {
 		return nil, err
 	}

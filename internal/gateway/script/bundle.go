@@ -84,7 +84,8 @@ type program struct {
 	stats         *moduleStats
 	bodies        hook.BodyTypes
 	messageBudget *wsfilter.Budget
-	usesWaitUntil bool // there may be work left after the hooks
+	openGuard     error // the response to every request if a guard of the program admits everyone, or else nil
+	usesWaitUntil bool  // there may be work left after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
 	warnedOfAddress                 atomic.Bool // likewise
@@ -146,6 +147,12 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	}
 
 	compiled := b.newProgram(prog, limits, env)
+	if previous == nil && compiled.openGuard != nil {
+		b.runtime.logger(b.name()).Error(
+			"the module's requests get 503 until it is corrected", zap.Error(compiled.openGuard),
+		)
+	}
+
 	b.current.Store(compiled)
 	b.lastFailure.Store(nil)
 	if previous != nil {
@@ -174,6 +181,7 @@ func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *pro
 		stats:         b.stats,
 		bodies:        bodyTypes(prog, b.Modules),
 		messageBudget: b.runtime.messageBudget(limits),
+		openGuard:     openGuardError(prog),
 		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools:         newPools(newPool),
 	}

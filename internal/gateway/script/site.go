@@ -150,6 +150,9 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	if err != nil {
 		return bundle.runtime.reportLoadFailure(r.Context(), &record.Script, record.Names, err)
 	}
+	if compiled.openGuard != nil {
+		return compiled.openGuard
+	}
 
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}
 	runner := bundle.newRunner(w, r, compiled, record.Names, info).trackCacheability(record)

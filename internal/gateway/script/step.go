@@ -72,6 +72,9 @@ func (s *Step) newRunner(w http.ResponseWriter, r *http.Request, info hook.Info)
 	if err != nil {
 		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), info.State, s.Names, err)
 	}
+	if compiled.openGuard != nil {
+		return nil, compiled.openGuard
+	}
 
 	upstream.RemoveRoutingHeaders(r.Header) // a hook could mistake the client's for the gateway's
 	return s.Bundle.newRunner(w, r, compiled, s.Names, info), nil

@@ -43,6 +43,7 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 			Namespace: c.Namespace,
 			Payload:   []byte(source),
 			Type:      resource.TypeScript,
+			Edition:   resource.Edition2026, // for the methods in editFormats
 		}
 		c.addResource(p.startLine, m)
 		c.moduleNamesBySource[source] = m.Name

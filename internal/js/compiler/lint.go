@@ -78,6 +78,9 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 	walk(t.Program, func(node any) {
 		globalUses.collect(node)
 		findConstantTests(node, entry.StandardObjects, add)
+		if entry.StandardObjects {
+			findOpenGuards(node, add)
+		}
 		if hook, ok := hookServingContent(node); ok {
 			found.HooksServingContent = append(found.HooksServingContent, hook)
 		}

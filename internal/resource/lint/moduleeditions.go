@@ -7,25 +7,27 @@ import (
 )
 
 var (
-	editionChanged = define("module-edition-changed",
+	// EditionChanged is the rule for a stored module that gets another API.
+	EditionChanged = define("module-edition-changed",
 		"The `edition` of a stored module changes, and with it what its code means. A test for `\"\"` or for null may "+
 			"stop rejecting requests that lack a header or a query parameter.",
 		"Review each use of `get`, of header names and of `upstream.status(n)`. `!value` works in both editions. To "+
-			"postpone the review, set the earlier `edition` on the module.")
+			"postpone the review, set the earlier `edition` on the module. Files that name no edition are refused until "+
+			"you write one, or accept this warning.")
 	importedEdition = define("import-across-editions",
 		"A module imports a stored module of another edition. Imported code runs with the edition of the module that "+
 			"the step names, so a test for `\"\"` or null in that code may stop rejecting requests.",
 		"Review the imported code, and give both modules the same `edition`.")
 )
 
-// EditionChangeFindings reports a module whose new edition gives its hooks different objects than before. An edition is
-// a year that selects a set of defaults. old is the stored version of m, and may be nil.
+// EditionChangeFindings reports a module whose new edition gives its hooks different objects than before. old is
+// the stored version of m, and may be nil.
 func EditionChangeFindings(old, m *resource.Module) Findings {
 	if old == nil || old.StandardObjects() == m.StandardObjects() {
 		return nil
 	}
 	var f Findings
-	f.Add(editionChanged, "edition", "the edition changes to %d, %s: review the code, or set edition: %d on the module",
+	f.Add(EditionChanged, "edition", "the edition changes to %d, %s: review the code, or set edition: %d on the module",
 		moduleEdition(m), editionEffect(m), moduleEdition(old))
 	return f.AttributedTo(m.Key())
 }

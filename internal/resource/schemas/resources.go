@@ -27,9 +27,9 @@ func File() ([]byte, error) {
 		"Name of the project that owns the resources of this file, and of the files that are read with it.", "",
 	)}
 	properties["edition"] = withDescription(
-		Schema{"enum": []any{resource.Edition2027, "2027"}},
-		"Defaults for this file: the safe defaults for namespaces, requestTimeout: 15m and retries: 1 for services, "+
-			"and standard objects for the hooks of modules. A written value wins.", "",
+		Schema{"enum": []any{resource.Edition2027, "2027", resource.Edition2026, "2026"}},
+		"With 2027, this file's namespaces get the safe defaults, and its services requestTimeout: 15m and retries: 1. "+
+			"With 2026, its modules get the original DGate's API. A written value wins.", "",
 	)
 	for _, kind := range resource.AllKinds {
 		properties[kind.Plural] = withDescription(nullable(Array(s.InputResource(kind))), kind.Help, "")

@@ -39,7 +39,7 @@ declare module "dgate/test" {
 	export function gateway(resources: Resources | Resources[], options?: GatewayOptions): Gateway;
 
 	/** The path of a resource file, or its contents, such as { routes: [{ name: "hello", … }] }. */
-	export type Resources = string | { edition?: 2027; [kind: string]: object[] | number | undefined };
+	export type Resources = string | { edition?: 2026 | 2027; [kind: string]: object[] | number | undefined };
 
 	export interface GatewayOptions {
 		/** Fakes for services and other hosts. The gateway can reach nothing else. */
