@@ -41,4 +41,7 @@ async function callInOrder(name) {
   return [name, outcomes];
 }
 
-console.log(JSON.stringify(Object.fromEntries(await Promise.all(Object.keys(sdks).map(callInOrder)))));
+const report = Object.fromEntries(await Promise.all(Object.keys(sdks).map(callInOrder)));
+
+// The connections of retried calls would keep the process alive until they time out.
+process.stdout.write(JSON.stringify(report), () => process.exit());
