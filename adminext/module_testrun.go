@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -94,6 +96,15 @@ func testModule(c *call) (*reply, error) {
 	}
 	if err := c.rights.checkNamespace(module.Namespace); err != nil {
 		return nil, err
+	}
+
+	if resource.OmitsEdition(request.Module) { // saving the module would keep the stored edition
+		stored, err := c.readRecord(module.Key())
+		if err == nil {
+			module.Edition = int(gjson.GetBytes(stored.Data, "edition").Int())
+		} else if resource.CodeOf(err) != resource.NotFound {
+			return nil, err
+		}
 	}
 
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller

@@ -115,33 +115,43 @@ func TestWarningsAboutHeaders(t *testing.T) {
 func TestGuardsThatAdmitMissingValues(t *testing.T) {
 	e := newTestEngine()
 	const (
+		start  = `export const requestModifier = async (ctx) => { const { headers } = ctx.request(); `
 		token  = `const token = headers.get("x-token"); `
 		refuse = ` return new Response("no", { status: 401 });`
 	)
 	for code, want := range map[string]bool{
-		`if (headers.get("x-token") === "")` + refuse:                              true,
-		`if ("" == ctx.query().get("key")) throw new Error("no key")`:              true,
-		token + `if (token === "") return false; headers.set("x-user", token)`:     true,
-		token + `if (token === "") return Response.redirect("https://a.test/")`:    true,
-		token + `if (token === "") { ctx.response().status(403).send(); return }`:  true,
-		token + `if (token !== "") return;` + refuse:                               true,
-		token + `if (token !== "") {} else` + refuse:                               true,
-		token + `if (token === "" || !headers.get("x-other"))` + refuse:            true,
-		token + `return token === "" ? new Response(null, { status: 401 }) : true`: true,
+		`if (headers.get("x-token") === "")` + refuse:                                true,
+		`if ("" == ctx.query().get("key")) throw new Error("no key")`:                true,
+		token + `if (token === "") return false; headers.set("x-user", token)`:       true,
+		token + `if (token === "") return Response.redirect("https://a.test/")`:      true,
+		token + `if (token === "") { ctx.response().status(403).send(); return }`:    true,
+		token + `if (token === "")` + refuse + `headers.set("a", "Bearer " + token)`: true,
+		token + `if (token === "")` + refuse + "console.log(`got ${token}`)":         true,
+		`var token = headers.get("x-token"); if (token === "")` + refuse:             true,
+		token + `if (token !== "") return;` + refuse:                                 true,
+		token + `if (token !== "") {} else` + refuse:                                 true,
+		token + `if (token === "" || !headers.get("x-other"))` + refuse:              true,
+		token + `return token === "" ? new Response(null, { status: 401 }) : true`:   true,
 
-		`if (!headers.get("x-token"))` + refuse:                                   false,
-		`if ((headers.get("x-token") ?? "") === "")` + refuse:                     false,
-		`if (!headers.has("x-token") || headers.get("x-token") === "")` + refuse:  false,
-		token + `if (token === null || token === "")` + refuse:                    false,
-		token + `if (token === "")` + refuse + `if (token !== "secret")` + refuse: false,
-		token + `if (token === "")` + refuse + `await ctx.options.verify(token)`:  false,
-		token + `if (token !== "")` + refuse:                                      false,
-		token + `if (token === "") headers.delete("x-token")`:                     false,
-		`if (ctx.query().get("ping") === "") return new Response("pong")`:         false,
-		`if (ctx.query().get("raw") === "") return; headers.set("a", "b")`:        false,
-		`if (new Map().get("a") === "")` + refuse:                                 false,
+		`if (!headers.get("x-token"))` + refuse:                                      false,
+		`if ((headers.get("x-token") ?? "") === "")` + refuse:                        false,
+		`if (!headers.has("x-token") || headers.get("x-token") === "")` + refuse:     false,
+		token + `if (token === null || token === "")` + refuse:                       false,
+		token + `if (token === "")` + refuse + `if (token !== "secret")` + refuse:    false,
+		token + `if (token === "")` + refuse + `await ctx.options.verify(token)`:     false,
+		`if (!headers.has("X-Token") || headers.get("x-token") === "")` + refuse:     false,
+		token + `if (token === "")` + refuse + `await ctx.options.verify({ token })`: false,
+		token + `if (token === "")` + refuse + `await ctx.options.verify(ctx)`:       false,
+		token + `if (token === "")` + refuse + `new Headers().set("a", token)`:       false,
+		token + `if (token === "") return new Response("empty", { status: 400 })`:    false,
+		`if (ctx.query().get("raw") === "") return fetch("https://a.test/")`:         false,
+		token + `if (token !== "")` + refuse:                                         false,
+		token + `if (token === "") headers.delete("x-token")`:                        false,
+		`if (ctx.query().get("ping") === "") return new Response("pong")`:            false,
+		`if (ctx.query().get("raw") === "") return; headers.set("a", "b")`:           false,
+		`if (new Map().get("a") === "")` + refuse:                                    false,
 	} {
-		source := ts("export const requestModifier = async (ctx) => { const { headers } = ctx.request(); " + code + " }")
+		source := ts(start + code + " }")
 		if got := strings.Join(warningsOf(e, source), "\n"); strings.Contains(got, "test !value") {
 			t.Errorf("warnings about %s with the original's API = %q, want none about the guard", code, got)
 		}

@@ -21,8 +21,8 @@ type UnfinishedWork struct {
 	DroppedTimers []time.Duration
 }
 
-// RequireFinished makes [Run.End] wait for the timers that are due before the call's timeout, and for the work that they
-// start. The call then fails, instead of only causing a warning, if work that it has not awaited has thrown or is
+// RequireFinished makes [Run.End] wait for the timers that are due before the call's timeout, and for the work that
+// they start. The call then fails, instead of only causing a warning, if work that it has not awaited has thrown or is
 // pending. End fills in work.
 func (r *Run) RequireFinished(work *UnfinishedWork) { r.unfinished = work }
 
@@ -76,6 +76,7 @@ func (vm *VM) hasTimerBeforeTimeout() bool {
 	return timers[first].due.Before(vm.clock.deadline())
 }
 
-// isWorkOfCall is false for an interval, which never ends, for the timer of AbortSignal.timeout, and for what an earlier
+// isWorkOfCall is false for an interval, which never ends, for the timer of AbortSignal.timeout, and for what an
+// earlier
 // call has left behind.
 func (t timer) isWorkOfCall() bool { return t.interval == 0 && !t.endsWithCall && !t.fromEarlierCall }

@@ -43,7 +43,8 @@ func putAsOriginal(g *fixture.Gateway, name, code string) {
 	g.T.Helper()
 	body := `{"name": "` + name + `", "namespace": "default", "payload": "` + encodeCode(code) + `"}`
 	url := g.Admin + "/dgate/api/v1/module"
-	if got := g.Do(harness.Request{Method: http.MethodPut, URL: url, Body: strings.NewReader(body)}); got.Status != http.StatusCreated {
+	got := g.Do(harness.Request{Method: http.MethodPut, URL: url, Body: strings.NewReader(body)})
+	if got.Status != http.StatusCreated {
 		g.T.Fatalf("PUT %s: got %v, want 201", url, got)
 	}
 }
@@ -89,6 +90,15 @@ func TestStoredModuleKeepsItsAPI(t *testing.T) {
 	wantAPI(g, "after module create", "/probe", originalAPI)
 	g.Put("module", "probe", fixture.Fields{"payload": []byte(apiProbe)})
 	wantAPI(g, "after a PUT", "/probe", originalAPI)
+
+	for name, want := range map[string]string{"probe": originalAPI, "unsaved": standardAPI} {
+		module := `{"name": "` + name + `", "payload": "` + encodeCode(apiProbe) + `"}`
+		tested := g.Do(harness.Request{
+			Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/module-test",
+			Body: strings.NewReader(`{"module": ` + module + `, "request": {"url": "/` + name + `"}}`),
+		})
+		g.WantText("the test run of "+name, strings.ReplaceAll(tested.Body, `\"`, `"`), want)
+	}
 
 	export := g.CLI("export")
 	g.WantText("the export", export, "edition: 2026")

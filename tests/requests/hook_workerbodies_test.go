@@ -84,7 +84,7 @@ func TestWorkerPassesTrailersOn(t *testing.T) {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			got := g.Send(method + " /" + name + "?trailer=7")
 			if trailer := got.Trailer.Get("X-Trailer"); got.Status != http.StatusOK || trailer != tt.want {
-				t.Errorf("%s /%s: got %d with the trailer %q, want 200 with %q", method, name, got.Status, trailer, tt.want)
+				t.Errorf("%s /%s: got %d and trailer %q, want 200 and %q", method, name, got.Status, trailer, tt.want)
 			}
 		}
 	}

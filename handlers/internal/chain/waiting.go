@@ -26,8 +26,8 @@ type loginLimiter interface {
 
 // findWaitingLimits marks the logins, and the limits that may wait for them.
 func (c *compiled) findWaitingLimits(chain *gateway.Chain) {
-	// These are the positions after the last step that may identify the user, that may verify a key, and that does so as
-	// a guard.
+	// These are the positions after the last step that may identify the user, that may verify a key, and that does so
+	// as a guard.
 	var loginsEnd, keysEnd, keyGuardsEnd int
 	for i := range c.steps {
 		st := &c.steps[i]

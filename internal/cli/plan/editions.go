@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// refuseUnintendedEditions returns an error if the plan gives a stored module another API only because its file names no
-// edition, unless the user has accepted that.
+// refuseUnintendedEditions returns an error if the plan gives a stored module another API only because its file names
+// no edition, unless the user has accepted that.
 func (p *Plan) refuseUnintendedEditions(s *session.Session) error {
 	omitting := map[resource.Key]string{} // the place of each such module
 	for _, r := range p.Files.Resources {
@@ -42,7 +42,7 @@ func (p *Plan) refuseUnintendedEditions(s *session.Session) error {
 	return fmt.Errorf(
 		"the files name no edition, which would give these stored modules another API, so nothing was changed: %s\n"+
 			"to keep the original DGate's API, add this line to the file or to each module:\n  edition: %d\n"+
-			"if their code is ready for standard objects, write \"edition: %d\" on each, or add --accept %s",
+			"if their code is ready for standard objects, write \"edition: %d\" on each, or apply with --accept %s",
 		display.JoinFirstFew(disputed), resource.Edition2026, resource.DefaultEdition, lint.EditionChanged,
 	)
 }

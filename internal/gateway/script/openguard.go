@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// A module with a [lint.OpenGuard] is refused when it is created or changed. One that is loaded all the same, because it
-// is stored already or a node starts with it, serves no request.
+// A module with a [lint.OpenGuard] is refused when it is created or changed. One that is loaded all the same, because
+// it is stored already or a node starts with it, serves no request.
 
 // openGuardError returns the error for the requests of a program with such a guard, or nil.
 func openGuardError(prog *js.Program) error {

@@ -1,6 +1,9 @@
 package compiler
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/dop251/goja/ast"
 	jstoken "github.com/dop251/goja/token"
 	"github.com/dop251/goja/unistring"
@@ -15,22 +18,23 @@ import (
 // nothing else with the value that could notice null.
 
 const openGuardProblem = `get returns null for a missing value, which passes this test for ""; ` +
-	`test !value, or set edition 2026 for the original DGate's API`
+	`test !value, or also has(name) if the value is optional, or set edition 2026 for the original DGate's API`
 
-// emptyTestFinder searches one hook. A value is identified by the argument of the call of get that returns it.
+// emptyTestFinder searches one hook. A value is identified by its name; see [nameOfValue].
 type emptyTestFinder struct {
 	kinds constantTestFinder // only for its kindOf
 	hook  unistring.String
 
-	valueOfVariable map[unistring.String]unistring.String
-	otherUses       map[unistring.String]int // how often each value is used in a way that may notice null
+	valueOfVariable map[unistring.String]string
+	otherUses       map[string]int // how often each value is used in a way that may notice null
+	sharesRequest   bool           // another function gets the request, and may check any value
 	refusals        []emptyRefusal
 }
 
 // emptyRefusal is a comparison with "" that decides whether a request is refused.
 type emptyRefusal struct {
 	comparison ast.Node
-	value      unistring.String
+	value      string
 }
 
 // findOpenGuards reports the refusals that a missing value passes, if node defines a hook with standard objects.
@@ -43,22 +47,22 @@ func findOpenGuards(node any, report func(lint.Rule, ast.Node, string)) {
 	f := &emptyTestFinder{
 		kinds:           constantTestFinder{members: memberKinds, variables: map[unistring.String]valueKind{}},
 		hook:            name,
-		valueOfVariable: map[unistring.String]unistring.String{},
-		otherUses:       map[unistring.String]int{},
+		valueOfVariable: map[unistring.String]string{},
+		otherUses:       map[string]int{},
 	}
 	f.kinds.bindParameters(definition, kindCtx)
 	visitor(f.countUses).walkNode(definition)
 	visitor(f.findRefusals).walkNode(definition)
 
 	for _, refusal := range f.refusals {
-		if f.otherUses[refusal.value] == 0 {
+		if f.otherUses[refusal.value] == 0 && !f.sharesRequest {
 			report(lint.OpenGuard, refusal.comparison, openGuardProblem)
 		}
 	}
 }
 
 // valueOf returns the value that e evaluates to, if that is a result of get.
-func (f *emptyTestFinder) valueOf(e ast.Expression) (value unistring.String, found bool) {
+func (f *emptyTestFinder) valueOf(e ast.Expression) (value string, found bool) {
 	if f.kinds.kindOf(e) != kindGetResult {
 		return "", false
 	}
@@ -68,11 +72,14 @@ func (f *emptyTestFinder) valueOf(e ast.Expression) (value unistring.String, fou
 		return f.valueOfVariable[e.Name], true
 	case *ast.CallExpression:
 		if len(e.ArgumentList) > 0 {
-			return keyName(e.ArgumentList[0]), true
+			return nameOfValue(e.ArgumentList[0]), true
 		}
 	}
 	return "", false
 }
+
+// nameOfValue returns the name that an argument of get or has stands for. Letter case does not matter in a header's.
+func nameOfValue(argument ast.Expression) string { return strings.ToLower(keyName(argument).String()) }
 
 // countUse adds n to the uses of the value of e, if it has one.
 func (f *emptyTestFinder) countUse(e ast.Expression, n int) {
@@ -87,10 +94,13 @@ func (f *emptyTestFinder) countUses(node any) {
 	case *ast.Expression:
 		f.countUse(*n, 1)
 
+	case *ast.PropertyShort:
+		f.countUse(&n.Name, 1)
+
 	case *ast.LexicalDeclaration:
-		for _, binding := range n.List {
-			f.declare(binding)
-		}
+		f.declare(n.List)
+	case *ast.VariableStatement:
+		f.declare(n.List)
 
 	case *ast.BinaryExpression:
 		if compared, _ := comparedWithEmpty(n); compared != nil {
@@ -103,28 +113,59 @@ func (f *emptyTestFinder) countUses(node any) {
 }
 
 // declare tracks the variables of a declaration.
-func (f *emptyTestFinder) declare(binding *ast.Binding) {
-	f.kinds.bind(binding.Target, f.kinds.kindOf(binding.Initializer))
+func (f *emptyTestFinder) declare(bindings []*ast.Binding) {
+	for _, binding := range bindings {
+		f.kinds.bind(binding.Target, f.kinds.kindOf(binding.Initializer))
 
-	variable, isPlain := binding.Target.(*ast.Identifier)
-	if value, found := f.valueOf(binding.Initializer); found && isPlain {
-		f.valueOfVariable[variable.Name] = value
-		f.otherUses[value]--
+		variable, isPlain := binding.Target.(*ast.Identifier)
+		if value, found := f.valueOf(binding.Initializer); found && isPlain {
+			f.valueOfVariable[variable.Name] = value
+			f.otherUses[value]--
+		}
 	}
 }
 
-// visitCall handles the methods of headers and queries: has notices a missing value, and set only passes it on.
+// visitCall counts the uses by a call. The method has notices a missing value. Logging a value, or adding it to the
+// request, does not.
 func (f *emptyTestFinder) visitCall(call *ast.CallExpression) {
-	method, ok := call.Callee.(*ast.DotExpression)
-	if !ok {
-		return
+	if method, ok := call.Callee.(*ast.DotExpression); ok {
+		name := method.Identifier.Name
+		changesRequest := (name == "set" || name == "append") && f.isPartOfRequest(method.Left)
+
+		switch {
+		case name == "has" && len(call.ArgumentList) == 1:
+			f.otherUses[nameOfValue(call.ArgumentList[0])]++
+		case changesRequest, isIdentifierNamed(method.Left, "console"):
+			for _, argument := range call.ArgumentList {
+				f.discountText(argument)
+			}
+			return
+		}
 	}
 
-	switch name, args := method.Identifier.Name, call.ArgumentList; {
-	case name == "has" && len(args) == 1:
-		f.otherUses[keyName(args[0])]++
-	case (name == "set" || name == "append") && len(args) == 2:
-		f.countUse(args[1], -1)
+	f.sharesRequest = f.sharesRequest || slices.ContainsFunc(call.ArgumentList, f.isPartOfRequest)
+}
+
+// isPartOfRequest reports whether e is an object from which a function can get the values.
+func (f *emptyTestFinder) isPartOfRequest(e ast.Expression) bool {
+	kind := f.kinds.kindOf(e)
+	return kind == kindCtx || kind == kindRequest || kind == kindHeaders || kind == kindQuery
+}
+
+// discountText takes back the uses of the values that e is, or is concatenated from.
+func (f *emptyTestFinder) discountText(e ast.Expression) {
+	f.countUse(e, -1)
+
+	switch e := e.(type) {
+	case *ast.BinaryExpression:
+		if e.Operator == jstoken.PLUS {
+			f.discountText(e.Left)
+			f.discountText(e.Right)
+		}
+	case *ast.TemplateLiteral:
+		for _, part := range e.Expressions {
+			f.discountText(part)
+		}
 	}
 }
 
@@ -211,8 +252,9 @@ func (f *emptyTestFinder) isRefusingResult(e ast.Expression) bool {
 		return f.hook == "authenticate"
 	case *ast.BooleanLiteral:
 		return !e.Value
-	case *ast.CallExpression, *ast.NewExpression: // such as a redirect to a login
-		return f.hook != "requestHandler" && !isContent(e)
+	case *ast.CallExpression: // a redirect, as to a login
+		method, ok := e.Callee.(*ast.DotExpression)
+		return ok && method.Identifier.Name == "redirect" && f.hook != "requestHandler"
 	}
 	return false
 }

@@ -13,7 +13,7 @@ var (
 			"stop rejecting requests that lack a header or a query parameter.",
 		"Review each use of `get`, of header names and of `upstream.status(n)`. `!value` works in both editions. To "+
 			"postpone the review, set the earlier `edition` on the module. Files that name no edition are refused until "+
-			"you write one, or accept this warning.")
+			"you write one, or give `apply` this name with `--accept`.")
 	importedEdition = define("import-across-editions",
 		"A module imports a stored module of another edition. Imported code runs with the edition of the module that "+
 			"the step names, so a test for `\"\"` or null in that code may stop rejecting requests.",

@@ -3,8 +3,8 @@ package lint
 // These rules are about the files of a project, and what they no longer list.
 var (
 	MixedEditions = define("mixed-editions",
-		"Only some files of a project have the line `edition`. The others keep the older defaults, so a service or "+
-			"module changes its behavior when you move it between them.",
+		"Only some files of a project have the line `edition`. The others keep the older defaults, so a service "+
+			"changes its behavior when you move it between them.",
 		"Add the [edition](../resource-files.md#the-edition) to each file, and review the plan. Ignore this warning "+
 			"for files that an import generates.")
 	EditionChangesOthers = define("edition-changes-others",

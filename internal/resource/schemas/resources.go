@@ -29,7 +29,8 @@ func File() ([]byte, error) {
 	properties["edition"] = withDescription(
 		Schema{"enum": []any{resource.Edition2027, "2027", resource.Edition2026, "2026"}},
 		"With 2027, this file's namespaces get the safe defaults, and its services requestTimeout: 15m and retries: 1. "+
-			"With 2026, its modules get the original DGate's API. A written value wins.", "",
+			"With 2026, its modules get the original DGate's API. A written value wins.",
+		"",
 	)
 	for _, kind := range resource.AllKinds {
 		properties[kind.Plural] = withDescription(nullable(Array(s.InputResource(kind))), kind.Help, "")

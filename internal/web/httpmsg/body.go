@@ -7,8 +7,8 @@ import (
 	"net/http"
 )
 
-// HasBody reports whether a request has a body, which may still turn out to be empty if its length is unknown. The field
-// Body alone does not tell, because Caddy wraps even [http.NoBody].
+// HasBody reports whether a request has a body, which may still turn out to be empty if its length is unknown. The
+// field Body alone does not tell, because Caddy wraps even [http.NoBody].
 func HasBody(r *http.Request) bool {
 	return r.ContentLength != 0 && r.Body != nil && r.Body != http.NoBody
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// TrailersIn returns the trailers that a handler has set in its response's header, whether or not it has announced them.
-// The result shares its values with header.
+// TrailersIn returns the trailers that a handler has set in its response's header, whether or not it has announced
+// them. The result shares its values with header.
 func TrailersIn(header http.Header) http.Header {
 	trailers := http.Header{}
 	for _, line := range header["Trailer"] {
