@@ -152,8 +152,15 @@ func headerLines(party string, header http.Header) string {
 }
 
 func responseLines(status int, header http.Header, body string) string {
+	if header.Get("Content-Type") == "application/problem+json" {
+		header = header.Clone()
+		header.Del("Content-Length") // it includes what addedToProblem matches
+	}
 	return fmt.Sprintf("client status: %d\n%sclient body: %q\n", status, headerLines("client", header), body)
 }
+
+// originalModule returns the fields of a module with the original DGate's API, which was the default of 0.12.0.
+func originalModule(source string) object { return object{"payload": []byte(source), "edition": 2026} }
 
 // tryApply makes a change, and reports whether the gateway has accepted it.
 func tryApply(t *testing.T, c *harness.Caddy, operations ...string) bool {

@@ -111,7 +111,7 @@ func playErrors(t *testing.T, b build) transcript {
 	g.createNamespace(t, b, namespace)
 
 	module := func(name, source string) string {
-		return putOperation("module", namespace, name, object{"payload": []byte(source)})
+		return putOperation("module", namespace, name, originalModule(source))
 	}
 	route := func(name string, steps ...object) string {
 		return putOperation("route", namespace, name, object{

@@ -40,7 +40,7 @@ func playHooks(t *testing.T, b build) transcript {
 		g.createNamespace(t, b, form)
 		for _, module := range slices.Sorted(maps.Keys(sources)) {
 			source := strings.ReplaceAll(sources[module], "UPSTREAM", g.upstream)
-			if !tryApply(t, g.caddy, putOperation("module", form, module, object{"payload": []byte(source)})) {
+			if !tryApply(t, g.caddy, putOperation("module", form, module, originalModule(source))) {
 				b.refuses(t, module)
 				continue
 			}

@@ -79,7 +79,7 @@ func startStreamGateway(t *testing.T, b build, form string, limits []string) *st
 func (g *streamGateway) addModule(t *testing.T, name, source string) bool {
 	source = strings.ReplaceAll(source, "UPSTREAM", g.upstream)
 	return tryApply(t, g.caddy,
-		putOperation("module", g.form, name, object{"payload": []byte(source)}),
+		putOperation("module", g.form, name, originalModule(source)),
 		putOperation("route", g.form, name, hookRoute(name, name, source, g.form, surrounding{})),
 	)
 }

@@ -2,7 +2,6 @@ package model
 
 import (
 	"bufio"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -139,7 +138,7 @@ func (s *system) storeFixtures(t *testing.T) {
 		put("secret", namespace, "passwords", object{"data": "ada:$apr1$TozHCltB$rEbypOX4rS/OpX/er3VBd/"})
 		put("secret", namespace, "login", object{"data": openid.ClientSecret})
 		for name, source := range modules {
-			put("module", namespace, name, object{"payload": base64.StdEncoding.EncodeToString([]byte(source))})
+			put("module", namespace, name, object{"payload": []byte(source), "edition": 2027})
 		}
 		for name, plan := range plans {
 			put("consumer", namespace, name, object{"plan": plan})

@@ -95,7 +95,7 @@ func TestStoredModuleKeepsItsAPI(t *testing.T) {
 		module := `{"name": "` + name + `", "payload": "` + encodeCode(apiProbe) + `"}`
 		tested := g.Do(harness.Request{
 			Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/module-test",
-			Body: strings.NewReader(`{"module": ` + module + `, "request": {"url": "/` + name + `"}}`),
+			Body: strings.NewReader(`{"module": ` + module + `, "request": {"method": "GET", "url": "/` + name + `"}}`),
 		})
 		g.WantText("the test run of "+name, strings.ReplaceAll(tested.Body, `\"`, `"`), want)
 	}
